@@ -1,4 +1,5 @@
-import { type ClusterContext, providerNames, reach } from "../core/context.ts";
+import { type ClusterContext, providerNames } from "../core/context.ts";
+import { observedManagers } from "../core/observe/manager-client.ts";
 import { observe } from "../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../core/observe/observed.ts";
 import { readingDeadlineMs } from "../core/observe/query-swarm.ts";
@@ -41,10 +42,6 @@ export function overviewOn(context: ClusterContext): Overview {
     ...context,
     fleet: fleet.withList([...machinesIn(observed).values()]),
   });
-  const managerOf = async (observed: Observed, signal: AbortSignal) => {
-    const machine = machinesIn(observed).get(observed.by ?? "");
-    return machine && (await reach(context, machine, signal, readingDeadlineMs)).engine;
-  };
   return {
     list: async (signal) => {
       await vault.unlock();
@@ -61,20 +58,20 @@ export function overviewOn(context: ClusterContext): Overview {
         observe(within(listed), true, signal, readingDeadlineMs),
         import("../ops/overview/map.ts"),
       ]);
-      const manager = await managerOf(observed, signal);
+      const manager = await observedManagers(context, observed, signal);
       if (manager) return { observed, map: await swarmMap(context, { observed, manager, endings }, signal) };
       return { observed, map: await (await import("../ops/overview/own-map.ts")).ownMap(context, observed, signal) };
     },
     activity: async (observed, signal) => {
       const { activityOf } = await import("../ops/overview/activity.ts");
-      return await activityOf(within(observed), await managerOf(observed, signal), signal);
+      return await activityOf(within(observed), await observedManagers(context, observed, signal), signal);
     },
     revisions: async (observed, signal) => {
       const [{ revisionLabel, revisionsAmong }, { historyOf }] = await Promise.all([
         import("../swarm/stacks/revisions.ts"),
         import("../ops/stacks/history.ts"),
       ]);
-      const configs = await (await managerOf(observed, signal))?.configs.list(revisionLabel, signal);
+      const configs = await (await observedManagers(context, observed, signal))?.configs.list(revisionLabel, signal);
       const stacks = configs && [...Map.groupBy(revisionsAmong(configs), ({ stack }) => stack)];
       return stacks && Object.fromEntries(stacks.map(([stack, own]) => [stack, historyOf(own)]));
     },
@@ -85,7 +82,7 @@ export function overviewOn(context: ClusterContext): Overview {
         import("../ops/volumes/record.ts"),
       ]);
       const record = async (inner: AbortSignal) => {
-        const manager = await managerOf(observed, inner);
+        const manager = await observedManagers(context, observed, inner);
         return manager && (await readVolumeRecord(manager, inner));
       };
       const { place } = storeOf(context, deps);

@@ -1,6 +1,6 @@
 import type { ClusterContext } from "../core/context.ts";
 import type { Need } from "../core/observe/dial-ahead.ts";
-import type { SwarmSession } from "../core/observe/manager-session.ts";
+import type { OpenSwarm } from "../core/observe/open-swarm.ts";
 import type { TaskCopy, TaskCopyOptions } from "../ops/tasks/copy.ts";
 import type { TaskExecOptions } from "../ops/tasks/exec.ts";
 import type { TaskForward, TaskForwardOptions } from "../ops/tasks/forward/types.ts";
@@ -58,9 +58,9 @@ export interface Tasks {
 
 /** The tasks of an open cluster. Each operation is loaded at first use. */
 export function tasksOn(context: ClusterContext): Tasks {
-  const swarm = async (signal: AbortSignal, need?: Need): Promise<SwarmSession> => {
+  const swarm = async (signal: AbortSignal, need?: Need): Promise<OpenSwarm> => {
     await context.vault.unlock();
-    return await (await import("../core/observe/manager-session.ts")).openSwarm(context, signal, need);
+    return await (await import("../core/observe/open-swarm.ts")).openSwarm(context, signal, need);
   };
   const copies = () => import("../ops/tasks/copy.ts");
   return {

@@ -407,6 +407,16 @@ export interface EngineConfigs {
   remove(id: string, signal: AbortSignal): Promise<void>;
 }
 
+/** The calls that any manager answers for the swarm, and that are safe to repeat. */
+export interface ManagerApi extends Pick<Engine, "configs" | "info" | "name" | "nodes" | "services" | "tasks"> {
+  readonly swarm: Pick<
+    EngineSwarm,
+    "configure" | "encryptedNetworks" | "inspect" | "networks" | "setLabels" | "stored" | "unlockKey"
+  >;
+  /** For callers that must not wait for an election. Absent if this one does not wait either. */
+  readonly withoutWaiting?: ManagerApi;
+}
+
 /**
  * One engine's API by subject, over any stream that reaches it. Callers take the subjects that they use. The API version is
  * negotiated at the first call, never pinned.

@@ -1,6 +1,6 @@
 import type { Clock } from "../util/async/clock.ts";
 import { type RetryPolicy, retry } from "../util/async/retry.ts";
-import { BeltError, type ErrorCode, isBeltError, messageOf } from "../util/errors.ts";
+import { BeltError, type ErrorCode, isBeltError } from "../util/errors.ts";
 
 /** Errors that mean this manager cannot answer now, but another one may. */
 const unreachable: readonly ErrorCode[] = [
@@ -28,39 +28,17 @@ export const election: RetryPolicy = {
 };
 
 /**
- * Repeats a call while the managers elect a leader, which may happen at any time on a busy host: what they refuse for want of one has
- * not happened.
+ * Repeats a call that only one particular engine can answer, while its swarm elects a leader. All other calls go through the managers'
+ * client.
  */
 export async function throughElection<T>(clock: Clock, signal: AbortSignal, call: () => Promise<T>): Promise<T> {
   const policy = { ...election, retryIf: (error: unknown) => isBeltError(error, "swarm.no-leader") };
   return await retry(policy, { clock, random: () => 0.5 }, signal, call);
 }
 
-/**
- * Asks the managers in turn until one answers; its answer counts, even if it is an error.
- *
- * @throws BeltError `swarm.no-leader` if none answers, with each manager's error.
- */
-export async function queryManagers<M, T>(
-  managers: readonly M[],
-  signal: AbortSignal,
-  ask: (manager: M) => Promise<T>,
-): Promise<T> {
-  const failures: Error[] = [];
-  for (const manager of managers) {
-    try {
-      return await ask(manager);
-    } catch (error) {
-      if (signal.aborted || !isBeltError(error, ...unreachable)) throw error;
-      failures.push(error);
-    }
-  }
-  const [only] = failures;
-  if (failures.length === 1 && only !== undefined) throw only;
-  const said = failures.map(messageOf).join("; ");
-  throw new BeltError("swarm.no-leader", `no manager of the swarm answers: ${said || "no manager is known"}`, {
-    hint: "More than half of the managers must be running; belt status shows them.",
-    retryable: true,
-    cause: new AggregateError(failures, "every manager failed"),
+/** No manager answers, or none but `except`. */
+export function noManager(why: string, except = ""): BeltError {
+  return new BeltError("swarm.no-leader", `no ${except === "" ? "" : "other "}manager answers: ${why}`, {
+    hint: "More than half of the managers must be running. To see what is wrong: belt status",
   });
 }

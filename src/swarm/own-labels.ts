@@ -1,5 +1,5 @@
 import { despiteConflicts } from "./conflict.ts";
-import type { Engine } from "./engine.ts";
+import type { Engine, ManagerApi } from "./engine.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -13,7 +13,7 @@ export async function unlabelNodes({ nodes }: Pick<Engine, "nodes">, signal: Abo
 }
 
 /** Takes them off the swarm itself, with the lock: nobody may hold that any more. */
-export async function unlabelSwarm({ swarm }: Pick<Engine, "swarm">, signal: AbortSignal): Promise<void> {
+export async function unlabelSwarm({ swarm }: Pick<ManagerApi, "swarm">, signal: AbortSignal): Promise<void> {
   await despiteConflicts(async () => {
     const { labels, version } = await swarm.inspect(signal);
     if (hasOwn(labels)) await swarm.setLabels(withoutOwn(labels), version, signal);

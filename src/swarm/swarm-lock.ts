@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { despiteConflicts } from "./conflict.ts";
-import type { Engine, SwarmNode, SwarmObject } from "./engine.ts";
+import type { ManagerApi, SwarmNode, SwarmObject } from "./engine.ts";
 import { requireKnownLabels } from "./format.ts";
 
 /** The label of the swarm's cluster object with the current lock holder. */
@@ -42,7 +42,7 @@ export interface SwarmLockState {
 }
 
 /** A manager, for its swarm's cluster object. */
-type ManagerClient = Pick<Engine, "nodes" | "swarm">;
+type ManagerClient = Pick<ManagerApi, "nodes" | "swarm">;
 
 /** Reads the current lock holder from a manager. */
 export async function readSwarmLock(manager: ManagerClient, signal: AbortSignal): Promise<SwarmLockState> {

@@ -1,8 +1,10 @@
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine, LocalSwarm } from "../../swarm/engine.ts";
 import { foreign } from "../../swarm/join/trouble.ts";
+import { noManager } from "../../swarm/managers.ts";
 import { BeltError } from "../../util/errors.ts";
 import { type ClusterContext, type LiveCluster, machinesByName, type SwarmContext } from "../context.ts";
+import { type Managers, managersVia } from "./managers.ts";
 import { querySwarm, type SwarmAnswer } from "./query-swarm.ts";
 
 /**
@@ -27,37 +29,33 @@ export async function leaderAmong(
   machines: ReadonlyMap<string, Machine>,
   signal: AbortSignal,
 ): Promise<Leader & Pick<LocalSwarm, "swarmId">> {
-  return leaderIn(await querySwarm(context, machines, signal));
+  return leaderIn(context, await querySwarm(context, machines, signal));
 }
 
 /** The manager that gave an answer. @throws BeltError `swarm.no-leader` */
-export function leaderIn(answer: SwarmAnswer): Leader & Pick<LocalSwarm, "swarmId"> {
+export function leaderIn(context: SwarmContext, answer: SwarmAnswer): Leader & Pick<LocalSwarm, "swarmId"> {
   if (answer.kind === "none") throw noManager(answer.why);
   const { machine, engine } = answer.by;
   const { nodeId, swarmId } = answer.local;
   const address = answer.nodes.find(({ id }) => id === nodeId)?.manager?.address;
-  if (address !== undefined) return { name: machine.name, engine, address, swarmId };
+  if (address !== undefined)
+    return { name: machine.name, engine, managers: managersVia(context, answer), address, swarmId };
   throw new BeltError("swarm.no-leader", `${machine.name} is no longer a manager`, { retryable: true });
-}
-
-/** No manager answers, or none but `except`. */
-export function noManager(why: string, except = ""): BeltError {
-  return new BeltError("swarm.no-leader", `no ${except === "" ? "" : "other "}manager answers: ${why}`, {
-    hint: "More than half of the managers must be running. To see what is wrong: belt status",
-  });
 }
 
 /** A manager that can act for the swarm. */
 export interface Leader {
   readonly name: string;
+  /** Its own engine, for calls that must not be repeated. */
   readonly engine: Engine;
+  readonly managers: Managers;
   /** The address to join: `host:port`. */
   readonly address: string;
 }
 
-/** The engine of a manager that answers now; `undefined` if none does, or the cluster has no swarm. */
-export async function managerOrNone(context: LiveCluster, signal: AbortSignal): Promise<Engine | undefined> {
+/** The managers; `undefined` if none answers now, or the cluster has no swarm. */
+export async function managerOrNone(context: LiveCluster, signal: AbortSignal): Promise<Managers | undefined> {
   if (context.journal.state.swarmId === undefined) return undefined;
   const answer = await querySwarm(context, await machinesByName(context, signal), signal);
-  return answer.kind === "answered" ? answer.by.engine : undefined;
+  return answer.kind === "answered" ? managersVia(context, answer) : undefined;
 }

@@ -1,5 +1,5 @@
 import type { Machine } from "../../providers/provider.ts";
-import type { Engine } from "../../swarm/engine.ts";
+import type { Engine, ManagerApi } from "../../swarm/engine.ts";
 import { countsOf, countsText, inBoth, inventoryOf, type SwarmItem, without } from "../../swarm/inventory.ts";
 import { isAlive } from "../../swarm/members.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
@@ -155,7 +155,7 @@ async function examine(context: EngineContext, machine: Machine, signal: AbortSi
  * Adds an entry to the managers' logs that changes nothing. A manager writes that an entry is agreed on only with the next one, and a
  * swarm that starts from its state drops the entries that are not: without this, a copy lacks the latest change.
  */
-export async function flushLogs(manager: Engine, signal: AbortSignal): Promise<void> {
+export async function flushLogs(manager: ManagerApi, signal: AbortSignal): Promise<void> {
   await manager.swarm.configure({}, signal);
 }
 

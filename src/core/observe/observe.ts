@@ -10,6 +10,7 @@ import { hostFirewallProviders } from "./host-firewall-providers.ts";
 import { copiesAmong, isLeftBehind, nodesByMachine, queryDoubtful } from "./identity.ts";
 import { whenNodesKnown } from "./known-nodes.ts";
 import { type Leader, leaderIn } from "./leader.ts";
+import { managersVia } from "./managers.ts";
 import { type MachineView, notAsked, type Observed, type OwnWord, type WantedMake } from "./observed.ts";
 import { querySwarm, readingDeadlineMs, type SwarmAnswer } from "./query-swarm.ts";
 
@@ -36,7 +37,7 @@ export interface ObservedSwarm extends Observed {
 /** {@link observe} for a swarm that must answer: one query, instead of a second one to find a manager. @throws BeltError `swarm.no-leader` */
 export async function observeSwarm(context: LiveCluster, signal: AbortSignal, need?: Need): Promise<ObservedSwarm> {
   const { observed, answer } = await observeWithAnswer(context, { withSwarm: true, need }, signal);
-  return { ...observed, nodes: observed.nodes ?? [], leader: leaderIn(answer) };
+  return { ...observed, nodes: observed.nodes ?? [], leader: leaderIn(context, answer) };
 }
 
 interface Observing {
@@ -56,7 +57,7 @@ async function observeWithAnswer(
   const answer: SwarmAnswer = withSwarm
     ? await querySwarm(context, machines, signal, deadlineMs)
     : { kind: "none", why: notAsked, trouble: { kind: "silent" } };
-  if (answer.kind === "answered") await context.lock.meet(answer.by.engine, signal, answer.swarm);
+  if (answer.kind === "answered") await context.lock.meet(managersVia(context, answer), signal, answer.swarm);
   const nodes = answer.kind === "answered" ? answer.nodes : undefined;
   if (context.spec.watch) await pinSharedHostKeys(context, machines, withSwarm ? (nodes ?? []) : undefined, signal);
   const words = nodes ? await queryDoubtful(context, [...machines.values()], nodes, signal, deadlineMs) : undefined;

@@ -30,10 +30,14 @@ interface Report {
   readonly nowMs: number | undefined;
 }
 
+/** A report, and the machines among which its manager was found. */
+export interface Answered extends Report {
+  readonly kind: "answered";
+  readonly among: ReadonlyMap<string, Machine>;
+}
+
 /** The answer of a manager that is in touch with the leader, or why there is none. */
-export type SwarmAnswer =
-  | ({ readonly kind: "answered" } & Report)
-  | { readonly kind: "none"; readonly why: string; readonly trouble: SwarmTrouble };
+export type SwarmAnswer = Answered | { readonly kind: "none"; readonly why: string; readonly trouble: SwarmTrouble };
 
 /** How long a command that only reads waits for a manager, in milliseconds. */
 export const readingDeadlineMs = 4000;
@@ -129,7 +133,7 @@ async function queryOnce(
   }
   if (report) {
     context.keyring.swarm = report.swarm;
-    return { kind: "answered", ...report };
+    return { kind: "answered", among: machines, ...report };
   }
   const trouble = troubleOf(query);
   const why =

@@ -1,6 +1,6 @@
+import { noManager } from "../../swarm/managers.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
-import { noManager } from "../observe/leader.ts";
 import type { Observed } from "../observe/observed.ts";
 
 /** What a command on the swarm says where there certainly is none yet: see {@link Observed.swarmless}. */

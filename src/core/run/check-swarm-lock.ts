@@ -2,6 +2,7 @@ import type { Machine } from "../../providers/provider.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import type { SwarmChanger } from "../context.ts";
 import { guardElection } from "../observe/manager-state.ts";
+import { managersVia } from "../observe/managers.ts";
 import { type MachineView, machinesIn, type Observed } from "../observe/observed.ts";
 import { querySwarm, type SwarmAnswer } from "../observe/query-swarm.ts";
 
@@ -30,7 +31,7 @@ export async function checkSwarmLock(
     signal.throwIfAborted();
     return undefined;
   });
-  if (answer?.kind === "answered") await context.lock.meet(answer.by.engine, signal, answer.swarm);
+  if (answer?.kind === "answered") await context.lock.meet(managersVia(context, answer), signal, answer.swarm);
   return answer;
 }
 

@@ -1,6 +1,6 @@
 import { hasEnded } from "../../state/lock/folder-lock.ts";
 import type { SeenLock } from "../../state/store.ts";
-import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import type { ManagerApi, SwarmNode } from "../../swarm/engine.ts";
 import {
   clearSwarmLock,
   leaseAgeMs,
@@ -31,7 +31,7 @@ export async function lockState(context: LiveCluster, signal: AbortSignal): Prom
 /** Who holds the lock in the swarm, according to a manager. It writes nothing, and `expired` permits no takeover. */
 export async function swarmHolder(
   context: LiveCluster,
-  manager: Engine,
+  manager: ManagerApi,
   signal: AbortSignal,
 ): Promise<LockState["swarm"]> {
   const { deps } = context;

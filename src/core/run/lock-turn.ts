@@ -3,6 +3,7 @@ import { type ClusterLock, takeClusterLock } from "../../state/lock/cluster-lock
 import { noLongerNeeded } from "../../util/async/clock.ts";
 import { BeltError } from "../../util/errors.ts";
 import { type ClusterContext, machinesByName } from "../context.ts";
+import { managersVia } from "../observe/managers.ts";
 import { querySwarm } from "../observe/query-swarm.ts";
 import { whenFree } from "./lock-wait.ts";
 
@@ -74,7 +75,7 @@ export class LockTurn implements AsyncDisposable {
       try {
         const lock = await this.#take();
         const answer = await querySwarm(context, await machinesByName(context, signal), signal);
-        if (answer.kind === "answered") await lock.meet(answer.by.engine, signal, answer.swarm);
+        if (answer.kind === "answered") await lock.meet(managersVia(context, answer), signal, answer.swarm);
         await lock.assertHeld();
         this.#follow(lock);
       } catch (error) {

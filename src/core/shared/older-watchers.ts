@@ -1,6 +1,6 @@
 import { keysIn } from "../../config/read/parse-spec.ts";
 import { journalVersion } from "../../state/journal/records.ts";
-import type { Engine } from "../../swarm/engine.ts";
+import type { Engine, ManagerApi } from "../../swarm/engine.ts";
 import { digest } from "../../util/digest.ts";
 import { isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
@@ -95,7 +95,7 @@ export async function stalledWatchers(
 /** Warns of each living watcher that `up` would leave behind. */
 export async function outdatedWatchers(
   context: Sharing,
-  manager: Engine,
+  manager: ManagerApi,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
   const record = await readRecord(manager, signal).catch((error: unknown): undefined => {

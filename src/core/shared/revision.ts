@@ -17,6 +17,8 @@ import { sameWithSecrets } from "../../util/secret.ts";
 import { type ClusterContext, emit, type LiveCluster, machinesByName } from "../context.ts";
 import { installedAs } from "../hosts/watcher-files.ts";
 import { copiedFrom, parseText, readSpecText } from "../load-spec.ts";
+import { managerOrNone } from "../observe/leader.ts";
+import { managersVia } from "../observe/managers.ts";
 import { querySwarm } from "../observe/query-swarm.ts";
 import { paramsOf } from "../variables.ts";
 import { readRecord, revisionLabel, type SharedRecord, updateRecord, withdrawShared } from "./record.ts";
@@ -186,7 +188,7 @@ async function answerOf(context: Sharing, signal: AbortSignal) {
 
 /** The applied revision, if the file here is neither that one nor based on it. Changes nothing. */
 export async function otherRevision(context: Sharing, signal: AbortSignal): Promise<OtherRevision | undefined> {
-  const manager = context.spec.watch && (await answerOf(context, signal))?.by.engine;
+  const manager = context.spec.watch && (await managerOrNone(context, signal));
   const unlessNewer = (error: unknown): undefined => {
     if (!isBeltError(error, "state.newer")) throw error;
     emit(context, { event: "note", message: `${error.message}, so this version cannot apply the file` });
@@ -242,11 +244,11 @@ export async function shareRevision(
 ): Promise<boolean> {
   const answer = await answerOf(context, signal);
   if (!answer) return false;
-  const { engine } = answer.by;
+  const manager = managersVia(context, answer);
   const { folder, lock, deps } = context;
-  await lock.meet(engine, signal, answer.swarm);
+  await lock.meet(manager, signal, answer.swarm);
   if (!isWatched) {
-    const watchers = new Set(Object.values((await readRecord(engine, signal)).watchers).map(({ who }) => who));
+    const watchers = new Set(Object.values((await readRecord(manager, signal)).watchers).map(({ who }) => who));
     const installed = context.spec.machines.flatMap(({ name }) => (watchers.has(installedAs(name)) ? name : []));
     if (installed.length > 0)
       throw new BeltError(
@@ -257,16 +259,16 @@ export async function shareRevision(
         },
       );
     await lock.assertHeld();
-    await withdrawShared(engine, signal);
+    await withdrawShared(manager, signal);
     await removePath(folder.revision);
     return true;
   }
   const revision = await revisionHere(context, edited);
   const own = digest(revision);
-  await resealRevisions(context, engine, signal, own);
-  const record = await readRecord(engine, signal);
+  await resealRevisions(context, manager, signal, own);
+  const record = await readRecord(manager, signal);
   const applied = record.revision;
-  const configs = await engine.configs.list(revisionLabel, signal);
+  const configs = await manager.configs.list(revisionLabel, signal);
   for (const config of configs) requireKnownFormat(config, "the applied cluster file");
   if (applied && ![own, replaces].includes(applied.digest) && !(await isBasedOn(context, applied.digest)))
     throw new BeltError(
@@ -278,7 +280,7 @@ export async function shareRevision(
     );
   const stamp = { by: `${deps.username} on ${deps.hostname}`, at: new Date(deps.clock.now()).toISOString() };
   const isNew = applied?.digest !== own;
-  const comparing = { manager: engine, revision, followed: applied?.digest };
+  const comparing = { manager, revision, followed: applied?.digest };
   const { isAlike, without } = isNew ? await compare(context, comparing, signal) : { isAlike: true, without: [] };
   // One machine that fails must not leave a new cluster unwatched.
   const isFirst = !applied && passed === "partly" && !hasOpenRollout(context);
@@ -287,7 +289,7 @@ export async function shareRevision(
   const data = seal(revision, await keyOf(context));
   if (!isProven) {
     await lock.assertHeld();
-    await updateRecord(engine, () => ({ withheld: { ...stamp, why: "unproven", without } }), signal);
+    await updateRecord(manager, () => ({ withheld: { ...stamp, why: "unproven", without } }), signal);
     return false;
   }
   const previous = applied && !isAlike ? { ...applied, untilAt: stamp.at } : record.previous;
@@ -297,10 +299,10 @@ export async function shareRevision(
   if (isNew || record.withheld || stale.length > 0 || !isStored) {
     await lock.assertHeld();
     const labels = { ...currentFormat, [revisionLabel]: own };
-    if (!isStored) await engine.configs.create({ name: `beltkit-file-${own}`, labels, data }, signal);
+    if (!isStored) await manager.configs.create({ name: `beltkit-file-${own}`, labels, data }, signal);
     const followed = applied && !isNew ? applied : { digest: own, ...stamp };
-    await updateRecord(engine, () => ({ revision: followed, previous, withheld: undefined }), signal);
-    for (const { id } of stale) await engine.configs.remove(id, signal);
+    await updateRecord(manager, () => ({ revision: followed, previous, withheld: undefined }), signal);
+    for (const { id } of stale) await manager.configs.remove(id, signal);
   }
   await writeFileAtomic(folder.revision, own, 0o600);
   return true;
@@ -360,24 +362,24 @@ function setsUpAlike(before: ClusterSpec, now: ClusterSpec): boolean {
  * @param since when that rollout was started.
  */
 export async function takeBackRevision(context: Sharing, since: string, signal: AbortSignal): Promise<void> {
-  const engine = context.spec.watch && (await answerOf(context, signal))?.by.engine;
-  if (!engine) return;
-  const { revision, previous, withheld } = await readRecord(engine, signal);
+  const manager = context.spec.watch && (await managerOrNone(context, signal));
+  if (!manager) return;
+  const { revision, previous, withheld } = await readRecord(manager, signal);
   if (!revision || !previous || previous.untilAt < since) return;
   const { untilAt: _, ...earlier } = previous;
-  const undone = await readRevision(context, engine, revision.digest, signal);
-  await readRevision(context, engine, earlier.digest, signal);
-  const { without } = await compare(context, { manager: engine, revision: undone, followed: earlier.digest }, signal);
+  const undone = await readRevision(context, manager, revision.digest, signal);
+  await readRevision(context, manager, earlier.digest, signal);
+  const { without } = await compare(context, { manager, revision: undone, followed: earlier.digest }, signal);
   const note = {
     by: revision.by,
     at: revision.at,
     why: "undone",
     without: [...without, ...(withheld?.without ?? [])],
   } as const;
-  await context.lock.meet(engine, signal);
+  await context.lock.meet(manager, signal);
   await context.lock.assertHeld();
   await updateRecord(
-    engine,
+    manager,
     () => ({ revision: earlier, previous: undefined, withheld: { ...note, without: [...note.without] } }),
     signal,
   );

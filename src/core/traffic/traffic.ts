@@ -1,15 +1,14 @@
 import type { Machine } from "../../providers/provider.ts";
 import type { AwayReason } from "../../state/journal/records.ts";
-import type { Engine } from "../../swarm/engine.ts";
-import { election } from "../../swarm/managers.ts";
+import type { ManagerApi } from "../../swarm/engine.ts";
 import { Mutex, mapBounded } from "../../util/async/concurrency.ts";
-import { retry } from "../../util/async/retry.ts";
 import { poll, withProgress } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { emit, machinesByName } from "../context.ts";
 import { queryOwnNode } from "../observe/identity.ts";
+import { managersVia } from "../observe/managers.ts";
 import { observedFrom } from "../observe/observe.ts";
 import type { MachineView, Observed } from "../observe/observed.ts";
 import { querySwarm, readingDeadlineMs } from "../observe/query-swarm.ts";
@@ -45,7 +44,7 @@ export interface Leaving {
 
 /** The cluster at one moment, and the manager that answered. */
 interface Seen extends Pick<Observed, "machines" | "nodes"> {
-  readonly manager: Engine | undefined;
+  readonly manager: ManagerApi | undefined;
 }
 
 /** Why machines did not come back well, by name. */
@@ -482,8 +481,7 @@ export class Traffic {
 
   async #placed({ manager }: Seen, signal: AbortSignal): Promise<Placed> {
     if (!manager) return { services: [], tasks: [] };
-    const read = () => Promise.all([manager.services.list(signal), manager.tasks.list(undefined, signal)]);
-    const [services, tasks] = await retry(election, this.#context.deps, signal, read);
+    const [services, tasks] = await Promise.all([manager.services.list(signal), manager.tasks.list(undefined, signal)]);
     return { services, tasks };
   }
 
@@ -491,8 +489,8 @@ export class Traffic {
   async #look(signal: AbortSignal, deadlineMs?: number): Promise<Seen> {
     const machines = await machinesByName(this.#context, signal);
     const answer = await querySwarm(this.#context, machines, signal, deadlineMs);
-    const { nodes, by } = answer.kind === "answered" ? answer : {};
-    return { ...(await observedFrom(this.#context, machines, { nodes })), manager: by?.engine };
+    const [nodes, manager] = answer.kind === "answered" ? [answer.nodes, managersVia(this.#context, answer)] : [];
+    return { ...(await observedFrom(this.#context, machines, { nodes })), manager };
   }
 
   #note(message: string, machine?: string): void {

@@ -2,12 +2,12 @@ import { isDeepStrictEqual } from "node:util";
 import type { ClusterContext } from "../../core/context.ts";
 import { historyIn, historyLabel, mergeHistories } from "../../state/keys/rotations.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
-import type { Engine } from "../../swarm/engine.ts";
+import type { ManagerApi } from "../../swarm/engine.ts";
 
 /** Tells the other copies of the cluster, through its swarm, which keys this one has replaced. */
 export async function publishHistory(
   { keyring }: Pick<ClusterContext, "keyring">,
-  { swarm }: Pick<Engine, "swarm">,
+  { swarm }: Pick<ManagerApi, "swarm">,
   signal: AbortSignal,
 ): Promise<void> {
   const { history } = await keyring.rotations();

@@ -207,7 +207,7 @@ async function verifyRoles(
   results: RunResults,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const seen = await leader.engine.nodes.list(signal).catch(() => undefined); // verify asks again, and reports the error
+  const seen = await leader.managers.nodes.list(signal).catch(() => undefined); // verify asks again, and reports the error
   const roles = new Map(seen?.map(({ id, role }) => [id, role]));
   const wrong = members.filter(({ nodeId, role }) => (roles.get(nodeId) ?? role) !== role);
   await verify(context, { members: members.filter((one) => !wrong.includes(one)), leader, seen }, results, signal);

@@ -81,7 +81,7 @@ export async function bringUpAll(
   const stays = context.spec.machines.some(({ name, role }) => name === leader.name && role === "manager");
   const manager = stays ? leader : await leaderAmong(context, machines, signal);
   const keeping = keepSwarmSettings(context, manager, signal, isInScope(overrides, "swarm"));
-  const ending = endInterrupted(context, { manager: manager.engine, seen }, signal); // also on nodes that are not in the file
+  const ending = endInterrupted(context, { manager: manager.managers, seen }, signal); // also on nodes that are not in the file
   await Promise.allSettled([keeping, ending]);
   const [{ swarm, isChanged }, hadLeftovers] = [await keeping, await ending];
   if (isChanged || hadLeftovers) results.changed = true;

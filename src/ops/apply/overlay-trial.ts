@@ -7,7 +7,6 @@ import type { Connection } from "../../ssh/connection.ts";
 import type { SwarmObject } from "../../swarm/engine.ts";
 import { clusterLabel } from "../../swarm/identity.ts";
 import type { ExpectedNode } from "../../swarm/join/verify.ts";
-import { throughElection } from "../../swarm/managers.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -47,7 +46,7 @@ export async function proveOverlay(
   if (members.length < 2 || !needsTrial(context, swarm)) return;
   const { dataPathPort: port } = swarm.settings;
   const work = async () => {
-    const listed = await throughElection(context.deps.clock, signal, () => leader.engine.nodes.list(signal));
+    const listed = await leader.managers.nodes.list(signal);
     const nodes = new Map(listed.map((node) => [node.id, node]));
     const isDue = stillToTry(passed, port);
     const peers = members.flatMap(({ name, nodeId }): readonly OverlayPeer[] => {

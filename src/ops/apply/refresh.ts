@@ -1,4 +1,5 @@
 import { type ClusterContext, type LiveCluster, machinesByName } from "../../core/context.ts";
+import { managersVia } from "../../core/observe/managers.ts";
 import { querySwarm } from "../../core/observe/query-swarm.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
@@ -31,7 +32,7 @@ export async function refresh(
   await context.journal.recordAssumed();
   const answer = await querySwarm(context, machines, signal);
   if (answer.kind === "answered") {
-    const { id, labels } = await answer.by.engine.swarm.inspect(signal);
+    const { id, labels } = await managersVia(context, answer).swarm.inspect(signal);
     if (labels[clusterLabel] === context.id && context.journal.state.swarmId !== id) {
       await context.journal.record({ kind: "swarm", swarmId: id });
       results.changed = true;

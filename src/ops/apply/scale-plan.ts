@@ -1,5 +1,6 @@
 import { type ClusterSpec, isNodeSpec } from "../../config/types.ts";
 import type { ClusterContext, SwarmContext } from "../../core/context.ts";
+import { managersVia } from "../../core/observe/managers.ts";
 import { observeKnownNodes } from "../../core/observe/observe.ts";
 import { type MachineView, machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { querySwarm } from "../../core/observe/query-swarm.ts";
@@ -237,7 +238,7 @@ async function taskCounts(
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, number> | undefined> {
   const answer = await querySwarm(context, machinesIn(observed), signal);
-  return answer.kind === "answered" ? await answer.by.engine.tasks.countByNode(signal) : undefined;
+  return answer.kind === "answered" ? await managersVia(context, answer).tasks.countByNode(signal) : undefined;
 }
 
 /** The groups of the file with their machines, including empty groups. */

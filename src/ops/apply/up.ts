@@ -107,7 +107,7 @@ async function requireNodesDown(
     event: "note",
     message: `the provider does not list ${names()}; waiting for the swarm to report the same machines as down`,
   });
-  const { engine } = await leaderAmong(context, machinesIn(observed), signal);
+  const { managers } = await leaderAmong(context, machinesIn(observed), signal);
   const wait = {
     ms: downWithinMs,
     everyMs: 500,
@@ -115,7 +115,9 @@ async function requireNodesDown(
     retryIf: isTransient,
   };
   const isDown = await poll(context.deps, wait, signal, async (inner) => {
-    const ready = new Set((await engine.nodes.list(inner)).flatMap(({ id, status }) => (status === "ready" ? id : [])));
+    const ready = new Set(
+      (await managers.nodes.list(inner)).flatMap(({ id, status }) => (status === "ready" ? id : [])),
+    );
     stillReady = stillReady.filter(({ id }) => ready.has(id));
     return stillReady.length === 0;
   });

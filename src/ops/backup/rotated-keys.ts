@@ -1,10 +1,11 @@
 /** What a restore must do about keys that were replaced after its backup. */
+
 import { type ClusterContext, emit } from "../../core/context.ts";
 import { withoutField } from "../../core/hosts/settings.ts";
 import { settingsLabel } from "../../core/plan/owned-labels.ts";
 import { resealRevisions } from "../../core/shared/revision.ts";
 import type { Backup } from "../../state/bundle.ts";
-import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import type { ManagerApi, SwarmNode } from "../../swarm/engine.ts";
 import { publishHistory } from "../access/publish-history.ts";
 import { broughtBack } from "../doctor/keys.ts";
 import { changeEach } from "../drain/move-tasks.ts";
@@ -12,7 +13,7 @@ import { changeEach } from "../drain/move-tasks.ts";
 /** Brings what the restored swarm stores in step with the keys in this folder. */
 export async function followRotations(
   context: ClusterContext,
-  { manager, backup }: { readonly manager: Engine; readonly backup: Backup },
+  { manager, backup }: { readonly manager: ManagerApi; readonly backup: Backup },
   signal: AbortSignal,
 ): Promise<void> {
   const { history } = await context.keyring.rotations();
@@ -31,7 +32,7 @@ export async function followRotations(
 /** Says which replaced keys are valid again. A folder that the backup has made knows of no later rotation, and says that. */
 export async function reportKeys(
   context: ClusterContext,
-  { manager, backup }: { readonly manager: Engine; readonly backup: Backup },
+  { manager, backup }: { readonly manager: ManagerApi; readonly backup: Backup },
   signal: AbortSignal,
 ): Promise<void> {
   const { history, isRestored } = await context.keyring.rotations();

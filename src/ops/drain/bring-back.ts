@@ -3,14 +3,12 @@ import { readEvidence } from "../../core/observe/judge-services.ts";
 import { observe } from "../../core/observe/observe.ts";
 import type { MachineView } from "../../core/observe/observed.ts";
 import type { Engine, ServiceSpecs, SwarmNode } from "../../swarm/engine.ts";
-import { election } from "../../swarm/managers.ts";
 import { notedEndings } from "../../swarm/tasks/endings.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { type Judged, judgeAll, type Workload } from "../../swarm/tasks/judge.ts";
 import { isOwnerUpdating } from "../../swarm/tasks/moving.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
 import { forcingSpec, keepingPrevious } from "../../swarm/tasks/temporary-spec.ts";
-import { retry } from "../../util/async/retry.ts";
 import { poll } from "../../util/async/wait.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { changeEndings, lastTasks, noteEndings } from "./note-endings.ts";
@@ -41,9 +39,7 @@ export async function bringBackOn(
   signal: AbortSignal,
 ): Promise<void> {
   const [first, second] = nodes;
-  const read = async () =>
-    first && !second ? [await manager.nodes.get(first.id, signal)] : manager.nodes.list(signal);
-  const now = await retry(election, context.deps, signal, read);
+  const now = first && !second ? [await manager.nodes.get(first.id, signal)] : await manager.nodes.list(signal);
   const meant = now.flatMap((node) => (node && nodes.some(({ id }) => id === node.id) ? node : []));
   await bringBack(context, { manager, nodes: meant }, signal);
 }
@@ -63,7 +59,7 @@ export async function bringBack(
   if (due.size === 0) return false;
   const { machines } = await observe(context, true, signal);
   const machineOf = new Map(machines.map(({ node, machine }) => [node?.id, machine]));
-  const read = () => retry(election, context.deps, signal, () => readEvidence(manager, signal));
+  const read = () => readEvidence(manager, signal);
   const dueIn = ({ tasks }: Workload) => lastTasks(tasks).filter(({ id }) => due.has(id));
   const wait = { ms: reportMs, everyMs: 500, what: () => "the managers have not reported on the stopped tasks" };
   const survivors = new Set<string>();
@@ -98,7 +94,7 @@ export async function bringBack(
   const leftIds = new Set(left.map(({ id }) => id));
   const isOver = (id: string): boolean => due.has(id) && (survivors.has(id) || !leftIds.has(id));
   for (const node of nodes.filter((one) => notedEndings([one]).keys().some(isOver)))
-    await changeEndings(context, { manager, node }, (now) => [...now].filter(([id]) => !isOver(id)), signal);
+    await changeEndings({ manager, node }, (now) => [...now].filter(([id]) => !isOver(id)), signal);
   return started.size > 0;
 }
 

@@ -10,7 +10,7 @@ import {
 } from "../../core/data/holdings.ts";
 import { type DataQuery, dataOn, type FoundData, maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
 import { nodesByMachine } from "../../core/observe/identity.ts";
-import { noManager } from "../../core/observe/leader.ts";
+import { managersVia } from "../../core/observe/managers.ts";
 import { type MachineView, machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { querySwarm } from "../../core/observe/query-swarm.ts";
 import { beforeCordon } from "../../core/plan/owned-labels.ts";
@@ -18,7 +18,7 @@ import type { Overrides } from "../../core/run/overrides.ts";
 import { sawMade } from "../../state/attach-machine.ts";
 import type { Engine, SwarmNode, SwarmService, TaskRecord } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { election } from "../../swarm/managers.ts";
+import { noManager } from "../../swarm/managers.ts";
 import { holdOf } from "../../swarm/tasks/holds.ts";
 import {
   disposableIn,
@@ -33,7 +33,6 @@ import { tasksOnNode } from "../../swarm/tasks/on-node.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
 import type { Hold } from "../../swarm/tasks/temporary-spec.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
-import { retry } from "../../util/async/retry.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -196,7 +195,7 @@ function keepersOf({ node, data, unknown }: Risk, { services, tasks }: SwarmWork
 
 async function managerOf(context: SwarmContext, observed: Observed, signal: AbortSignal): Promise<Manager | undefined> {
   const answer = observed.nodes && (await querySwarm(context, machinesIn(observed), signal));
-  return answer?.kind === "answered" ? answer.by.engine : undefined;
+  return answer?.kind === "answered" ? managersVia(context, answer) : undefined;
 }
 
 /** Refuses for these reasons, if there are any, with the ways out that fit them. @throws BeltError `guard.data` */
@@ -301,7 +300,7 @@ export async function guardDrained(
 ): Promise<void> {
   const targets = views.filter(({ machine }) => machine && !machine.given && machine.state.kind !== "removing");
   if (allows(context, consent) || targets.length === 0) return;
-  const services = await retry(election, context.deps, signal, () => manager.services.list(signal));
+  const services = await manager.services.list(signal);
   const work = { services, tasks: [], nodes: [] };
   refuseDataLoss(refusalsOf(await risksOf(context, { manager, work, targets, removed: true }, signal), work));
 }
@@ -358,8 +357,7 @@ async function risksOf(context: SwarmContext, question: Question, signal: AbortS
   const { services } = work;
   const { stopped, moved } = servicesLeaving(question);
   let tasks: Promise<readonly TaskRecord[]> | undefined;
-  const history = () =>
-    (tasks ??= retry(election, context.deps, signal, async () => (await manager?.tasks.history(signal)) ?? []));
+  const history = () => (tasks ??= manager?.tasks.history(signal) ?? Promise.resolve([]));
   const results = await mapBounded(targets, maxQueriesAtOnce, async (target): Promise<Risk> => {
     const { name, machine, node } = target;
     const isDestroyed = removed && machine?.given === undefined;

@@ -2,8 +2,6 @@ import { type ClusterContext, emit } from "../../core/context.ts";
 import { until } from "../../core/run/node-wait.ts";
 import type { Engine, SwarmNode, SwarmTask } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { election } from "../../swarm/managers.ts";
-import { retry } from "../../util/async/retry.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 
 /** How long the tasks of a node may take to stop, unless one has a longer grace period. */
@@ -40,7 +38,7 @@ export async function untilIdle(
     (await manager.tasks.list(node.id, inner)).filter(
       ({ isEnding, isJob }) => isEnding || !(keepsOthers || (isJob && skipsJobs)),
     );
-  let left = await retry(election, context.deps, signal, () => remaining(signal));
+  let left = await remaining(signal);
   const wait = async (what: string, ms: number, counts: (task: SwarmTask) => boolean): Promise<void> => {
     if (!left.some(counts)) return;
     const isIdle = async (inner: AbortSignal): Promise<boolean> => {
@@ -77,7 +75,7 @@ export async function untilMigrated(
   const open = nodes.filter(({ status, availability }) => status !== "down" && availability !== "drain");
   const migrationsOn = async (some: readonly SwarmNode[], inner: AbortSignal): Promise<readonly SwarmTask[]> =>
     (await manager.tasks.listOf({ nodes: some.map(({ id }) => id) }, inner)).filter(({ isMigration }) => isMigration);
-  const running = await retry(election, context.deps, signal, () => migrationsOn(open, signal));
+  const running = await migrationsOn(open, signal);
   for (const node of open) {
     const own = running.filter(({ nodeId }) => nodeId === node.id);
     if (own.length === 0) continue;
@@ -94,7 +92,7 @@ async function announceJobs(
   tasks: readonly SwarmTask[],
   signal: AbortSignal,
 ): Promise<void> {
-  const names = await retry(election, context.deps, signal, () => serviceNames(manager, signal));
+  const names = await serviceNames(manager, signal);
   for (const name of new Set(tasks.map(({ serviceId }) => names.get(serviceId) ?? serviceId))) {
     const message = `waiting up to an hour for the job ${name} to finish. To stop the job now: belt docker service rm ${name}`;
     emit(context, { event: "note", machine: machineNameOf(node), message });

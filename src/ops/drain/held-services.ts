@@ -4,9 +4,7 @@ import { nodesByMachine } from "../../core/observe/identity.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode, SwarmService, SwarmTask } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { election } from "../../swarm/managers.ts";
 import { type Hold, holdingSpec, keepingPrevious, releasedSpec } from "../../swarm/tasks/temporary-spec.ts";
-import { retry } from "../../util/async/retry.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
@@ -72,8 +70,7 @@ interface Home {
  * @returns whether a service was changed.
  */
 export async function releaseReturned(context: LiveCluster, manager: Manager, signal: AbortSignal): Promise<boolean> {
-  const answered = <T>(call: () => Promise<T>): Promise<T> => retry(election, context.deps, signal, call);
-  const listHeld = async () => (await answered(() => manager.services.list(signal))).filter(({ waitsFor }) => waitsFor);
+  const listHeld = async () => (await manager.services.list(signal)).filter(({ waitsFor }) => waitsFor);
   let held = await listHeld();
   if (held.length === 0) return false;
   const machines = [...(await machinesByName(context, signal)).values()];
@@ -86,9 +83,7 @@ export async function releaseReturned(context: LiveCluster, manager: Manager, si
   let isChanged = false;
   /** Resolves with whether nothing is left to wait for. */
   const releaseDue = async (isLate: boolean): Promise<boolean> => {
-    const [nodes, all] = await answered(() =>
-      Promise.all([manager.nodes.list(signal), manager.tasks.list(undefined, signal)]),
-    );
+    const [nodes, all] = await Promise.all([manager.nodes.list(signal), manager.tasks.list(undefined, signal)]);
     const nodeOf = nodesByMachine(machines, nodes, new Map());
     const machineOf = new Map(machines.map((machine) => [nodeOf.get(machine.id)?.id, machine]));
     homes = nodes.map((node) => ({ node, machine: machineOf.get(node.id) }));

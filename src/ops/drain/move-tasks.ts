@@ -5,14 +5,13 @@ import { cordonLabel } from "../../core/plan/owned-labels.ts";
 import { nodeNow } from "../../core/run/node-wait.ts";
 import type { Leaving } from "../../core/traffic/traffic.ts";
 import { trafficOf } from "../../core/traffic/traffic-of.ts";
+import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { Engine, NodeUpdate, SwarmNode, SwarmService, SwarmTask } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { election } from "../../swarm/managers.ts";
 import { judgeAll, lackingSince, lackText } from "../../swarm/tasks/judge.ts";
 import { movesOf } from "../../swarm/tasks/moves.ts";
 import { isOwnerUpdating, type SwarmWork, type TaskData, withData } from "../../swarm/tasks/moving.ts";
 import { serviceNames } from "../../swarm/tasks/service-names.ts";
-import { retry } from "../../util/async/retry.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
@@ -109,7 +108,7 @@ export async function changeEach(
   signal: AbortSignal,
 ): Promise<void> {
   for (const node of nodes)
-    await retry(election, context.deps, signal, async () => {
+    await despiteConflicts(async () => {
       const now = await nodeNow(manager, node, signal);
       const update = change(now);
       if (update)
@@ -162,7 +161,7 @@ export async function endInterrupted(
   { manager, seen }: Pick<Evacuation, "manager"> & { readonly seen?: readonly SwarmNode[] | undefined },
   signal: AbortSignal,
 ): Promise<boolean> {
-  const list = seen ?? (await retry(election, context.deps, signal, () => manager.nodes.list(signal)));
+  const list = seen ?? (await manager.nodes.list(signal));
   const nodes = list.filter((node) => unpaused(node) && !isUnfit(node));
   const { isChanged, hasHolds } = await reopen(context, { manager, nodes }, signal);
   const hasStarted = await bringBack(context, { manager, nodes: list }, signal);
@@ -285,12 +284,7 @@ async function readWork(
     ]);
     return { services, tasks, nodes };
   };
-  return await whenNodesKnown(
-    context,
-    () => retry(election, context.deps, signal, read),
-    ({ nodes }) => nodes,
-    signal,
-  );
+  return await whenNodesKnown(context, read, ({ nodes }) => nodes, signal);
 }
 
 /** Services whose tasks did not move, and the swarm before and after the attempt. */

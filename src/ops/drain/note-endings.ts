@@ -1,14 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import type { EngineContext } from "../../core/context.ts";
 import { judgeServices, type Machines, readEvidence } from "../../core/observe/judge-services.ts";
+import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
-import { election } from "../../swarm/managers.ts";
 import { type Ending, notedEndings, withEndings } from "../../swarm/tasks/endings.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { slotOf, type Workload } from "../../swarm/tasks/judge.ts";
 import { tasksOnNode } from "../../swarm/tasks/on-node.ts";
 import { fits } from "../../swarm/tasks/placement.ts";
-import { retry } from "../../util/async/retry.ts";
 
 /** What to note. */
 interface Noting {
@@ -27,7 +26,7 @@ interface Noting {
  */
 export async function noteEndings(context: EngineContext, noting: Noting, signal: AbortSignal): Promise<void> {
   const { manager, machines, found = new Map<string, Ending>(), stopping = [] } = noting;
-  const work = noting.work ?? (await retry(election, context.deps, signal, () => readEvidence(manager, signal)));
+  const work = noting.work ?? (await readEvidence(manager, signal));
   await judgeServices(context, { ...work, machines, found }, signal);
   const goals = new Map(work.services.map(({ id, goal }) => [id, goal]));
   const stoppingIds = new Set(stopping.map(({ id }) => id));
@@ -51,7 +50,7 @@ export async function noteEndings(context: EngineContext, noting: Noting, signal
         const ending = now.get(task.id) ?? endingOf(task);
         return ending ? [[task.id, ending] as const] : [];
       });
-    await changeEndings(context, { manager, node }, next, signal);
+    await changeEndings({ manager, node }, next, signal);
   }
 }
 
@@ -62,12 +61,11 @@ export function lastTasks(oldestFirst: readonly TaskDetails[]): readonly TaskDet
 
 /** Replaces the endings that are noted on a node. */
 export async function changeEndings(
-  { deps }: Pick<EngineContext, "deps">,
   { manager, node }: { readonly manager: Pick<Engine, "nodes">; readonly node: SwarmNode },
   next: (now: ReadonlyMap<string, Ending>) => readonly (readonly [string, Ending])[],
   signal: AbortSignal,
 ): Promise<void> {
-  await retry(election, deps, signal, async () => {
+  await despiteConflicts(async () => {
     const now = await manager.nodes.get(node.id, signal);
     if (!now) return;
     const labels = withEndings(now.labels, new Map(next(notedEndings([now]))));

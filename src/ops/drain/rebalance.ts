@@ -4,9 +4,7 @@ import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { election } from "../../swarm/managers.ts";
 import { type SwarmWork, type TaskData, whyNeverTwice, withData } from "../../swarm/tasks/moving.ts";
-import { retry } from "../../util/async/retry.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { dataOfTasks } from "./data-guard.ts";
 import { type Evacuation, endInterrupted, evacuate, readWorkload, reopen } from "./move-tasks.ts";
@@ -76,7 +74,7 @@ async function spread(
   while (next[0]) {
     const [{ id, fromId, from, fromMachine = from, service }] = next;
     const same = next.filter((shift) => shift.id === id && shift.fromId === fromId).slice(0, atOnce);
-    const all = await retry(election, context.deps, signal, () => manager.nodes.list(signal));
+    const all = await manager.nodes.list(signal);
     const nodes = all.filter(({ id }) => id === fromId);
     await results.phase(fromMachine, "node", async () => {
       const only = { id, tasks: same.length };

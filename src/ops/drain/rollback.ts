@@ -1,18 +1,17 @@
 import { emit, type LiveCluster, machinesByName } from "../../core/context.ts";
 import { readEvidence } from "../../core/observe/judge-services.ts";
-import { type ManagerClient, managerAmong } from "../../core/observe/manager-client.ts";
+import { managerAmong } from "../../core/observe/manager-client.ts";
 import { until } from "../../core/run/node-wait.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Outcome } from "../../state/result.ts";
-import type { RawObject, ServiceSpecs, SwarmService } from "../../swarm/engine.ts";
-import { election } from "../../swarm/managers.ts";
+import { despiteConflicts } from "../../swarm/conflict.ts";
+import type { ManagerApi, RawObject, ServiceSpecs, SwarmService } from "../../swarm/engine.ts";
 import { pinnedLike, refuseHalted } from "../../swarm/tasks/data-spec.ts";
 import { judgeAll } from "../../swarm/tasks/judge.ts";
 import { isSameSpec } from "../../swarm/tasks/previous-spec.ts";
 import { hasNote, isOwnersUpdate, ownersPrevious, ownersSpec } from "../../swarm/tasks/temporary-spec.ts";
-import { retry } from "../../util/async/retry.ts";
 import { BeltError } from "../../util/errors.ts";
 import { endInterrupted } from "./move-tasks.ts";
 import { beginMs, ofService, serviceNamed, stopwatch } from "./service-specs.ts";
@@ -35,12 +34,11 @@ export async function rollBack(
 ): Promise<Outcome> {
   const results = new RunResults(context);
   const { machines, manager, service, first, previous } = await checkRollback(context, name, signal);
-  const answered = <T>(call: () => Promise<T>): Promise<T> => retry(election, context.deps, signal, call);
-  const read = () => answered(() => manager.services.specs(service.id, signal));
+  const read = () => manager.services.specs(service.id, signal);
   // Docker's own rollback has the service's rollback settings, and the former registry login.
   const isNative = isOwnersUpdate(first) && !hasNote(first);
   await context.journal.around("update", `${ofService}${name}`, () =>
-    answered(async () => {
+    despiteConflicts(async () => {
       const now = await read();
       // Also if our write arrived and its answer did not: a second write would reapply the update.
       if (!now || !isSameSpec(now.spec, first.spec)) return;
@@ -71,9 +69,8 @@ interface CheckedRollback extends Pick<RollingBack, "manager" | "service"> {
 export async function checkRollback(context: LiveCluster, name: string, signal: AbortSignal): Promise<CheckedRollback> {
   const machines = await machinesByName(context, signal);
   const manager = await managerAmong(context, machines, "", signal);
-  const answered = <T>(call: () => Promise<T>): Promise<T> => retry(election, context.deps, signal, call);
-  const service = serviceNamed(await answered(() => manager.services.list(signal)), name);
-  const first = await answered(() => manager.services.specs(service.id, signal));
+  const service = serviceNamed(await manager.services.list(signal), name);
+  const first = await manager.services.specs(service.id, signal);
   const previous = first && ownersPrevious(first);
   if (!first || !previous)
     throw new BeltError("usage.invalid", `${name} has no previous spec`, {
@@ -84,7 +81,7 @@ export async function checkRollback(context: LiveCluster, name: string, signal: 
 }
 
 interface RollingBack {
-  readonly manager: ManagerClient;
+  readonly manager: ManagerApi;
   readonly service: SwarmService;
   readonly isNative: boolean;
   readonly timeoutMs: number;

@@ -1,7 +1,7 @@
 import { type ClusterContext, emit } from "../../core/context.ts";
+import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { Engine, RawObject, ServiceSpecs, SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { election } from "../../swarm/managers.ts";
 import { isHalfway, isOwnerUpdating } from "../../swarm/tasks/moving.ts";
 import { serviceNames } from "../../swarm/tasks/service-names.ts";
 import {
@@ -14,7 +14,6 @@ import {
   specToRestore,
 } from "../../swarm/tasks/temporary-spec.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
-import { retry } from "../../util/async/retry.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import { nearestName } from "../../util/text/nearest.ts";
@@ -116,7 +115,6 @@ export async function restoreSpecs(
   { manager, deadlineMs = 30_000 }: { readonly manager: Manager; readonly deadlineMs?: number },
   signal: AbortSignal,
 ): Promise<Restored> {
-  const answered = <T>(call: () => Promise<T>): Promise<T> => retry(election, context.deps, signal, call);
   const lasted = stopwatch(context.deps);
   let isChanged = false;
   let hasHolds = false;
@@ -124,12 +122,12 @@ export async function restoreSpecs(
   let starting: readonly SwarmService[] = [];
   const wait = { ms: deadlineMs, everyMs: 250, what: () => `services are being updated: ${serviceNames(noted)}` };
   await poll(context.deps, wait, signal, async () => {
-    const listed = await answered(() => manager.services.list(signal));
+    const listed = await manager.services.list(signal);
     hasHolds = listed.some(({ waitsFor }) => waitsFor);
     noted = listed.filter(({ note }) => note !== "none");
     starting = [];
     if (noted.every((one) => isOwnerUpdating(one) && one.update === "paused")) return true;
-    const all = await answered(() => manager.tasks.listOf({ services: noted.map(({ id }) => id) }, signal));
+    const all = await manager.tasks.listOf({ services: noted.map(({ id }) => id) }, signal);
     const tasks = Map.groupBy(all, ({ serviceId }) => serviceId);
     const isCalm = (one: SwarmService): boolean =>
       lasted(one.id, one.isOwnersUpdate === true && !isOwnerUpdating(one)) >= beginMs ||
@@ -154,7 +152,7 @@ export async function restoreSpecs(
   await context.journal.closeOpen(({ on }) => on.startsWith(ofService)); // of interrupted commands
   const excluded = new Set<string>();
   for (const { id, name, update } of noted) {
-    const ids = nodesLeft((await answered(() => manager.services.specs(id, signal)))?.spec ?? {});
+    const ids = nodesLeft((await manager.services.specs(id, signal))?.spec ?? {});
     for (const nodeId of ids) excluded.add(nodeId);
     const [state, next] = update === "paused" ? ["failed", `belt rollback ${name}`] : ["has not finished", "belt up"];
     const message = `${name} still has the temporary constraint and update order that belt set to move its tasks, because an update by someone else ${state}. To restore its spec: ${next}`;
@@ -170,7 +168,7 @@ export async function restoreSpecsFor(
   signal: AbortSignal,
 ): Promise<void> {
   if (!(await restoreSpecs(context, { manager }, signal)).excluded.has(node.id)) return;
-  if ((await retry(election, context.deps, signal, () => manager.tasks.list(node.id, signal))).length === 0) return;
+  if ((await manager.tasks.list(node.id, signal)).length === 0) return;
   throw new BeltError(
     "timeout",
     `${machineNameOf(node)} cannot become active: a service with an unfinished update still has a constraint that excludes this node`,
@@ -187,14 +185,14 @@ export async function restoreSpecsFor(
  * @returns the ids of the services that were written.
  */
 export async function rewriteAll(
-  { deps, journal }: Recorder,
+  { journal }: Recorder,
   { manager, services }: Changing,
   next: (service: ServiceSpecs) => RawObject | undefined,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const results = await mapBounded(services, maxAtOnce, (listed) =>
     journal.around("update", `${ofService}${listed.name}`, () =>
-      retry(election, deps, signal, async () => {
+      despiteConflicts(async () => {
         const now = await manager.services.specs(listed.id, signal);
         if (!now || (isOwnersUpdate(now) && !(listed.isOwnersUpdate && listed.version === now.version))) return [];
         const spec = next(now);

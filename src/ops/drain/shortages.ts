@@ -1,6 +1,7 @@
 import { isNodeSpec, type MachineSpec } from "../../config/types.ts";
 import type { LiveCluster } from "../../core/context.ts";
 import { nodeToBe } from "../../core/data/homes.ts";
+import { managersVia } from "../../core/observe/managers.ts";
 import { machinesIn } from "../../core/observe/observed.ts";
 import { querySwarm } from "../../core/observe/query-swarm.ts";
 import { type Shortage, shortagesOf } from "../../swarm/tasks/moves.ts";
@@ -21,8 +22,8 @@ export async function serviceShortages(
   if (observed.nodes === undefined || leaving.size === 0) return [];
   const answer = await querySwarm(context, machinesIn(observed), signal);
   if (answer.kind === "none") return [];
-  const { engine } = answer.by;
-  const [services, tasks] = await Promise.all([engine.services.list(signal), engine.tasks.list(undefined, signal)]);
+  const managers = managersVia(context, answer);
+  const [services, tasks] = await Promise.all([managers.services.list(signal), managers.tasks.list(undefined, signal)]);
   const nodes = [...answer.nodes, ...joining.filter(isNodeSpec).map((machine) => nodeToBe(machine, answer.nodes))];
   const work = { services, tasks, nodes };
   const known = await withDataOn(context, { work, nodes: targets.flatMap(({ node }) => node ?? []) }, signal);

@@ -1,12 +1,10 @@
 import { answerDeadlineMs, emit, type LiveCluster } from "../../core/context.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
-import { type ManagerClient, managerNow } from "../../core/observe/manager-client.ts";
+import { managerNow, managerOnceBack } from "../../core/observe/manager-client.ts";
 import { beforeCordon, cordonLabel } from "../../core/plan/owned-labels.ts";
 import type { Machine } from "../../providers/provider.ts";
-import type { NodeUpdate, SwarmNode, SwarmTask } from "../../swarm/engine.ts";
+import type { ManagerApi, NodeUpdate, SwarmNode, SwarmTask } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { election } from "../../swarm/managers.ts";
-import { retry } from "../../util/async/retry.ts";
 import { withProgress } from "../../util/async/wait.ts";
 import { messageOf } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -21,7 +19,7 @@ const engineGraceMs = 10_000;
 export interface Stopping {
   readonly targets: readonly { readonly machine?: Machine | undefined; readonly node?: SwarmNode | undefined }[];
   /** A manager to ask, if the caller has one. */
-  readonly manager?: ManagerClient | undefined;
+  readonly manager?: ManagerApi | undefined;
   /** Whether the swarm has no quorum after the work: drained nodes then stay so until `belt start`. */
   readonly losesQuorum?: boolean;
 }
@@ -59,8 +57,8 @@ export async function withTasksStopped<T>(
     const only = targets.length === 1 ? targets[0]?.node.id : undefined;
     const hasClients = !losesQuorum && (context.spec.balancer ?? context.spec.dns) !== undefined;
     const [tasks, services] = await Promise.all([
-      retry(election, context.deps, signal, () => manager.tasks.list(only, signal)),
-      hasClients ? retry(election, context.deps, signal, () => manager.services.list(signal)) : [],
+      manager.tasks.list(only, signal),
+      hasClients ? manager.services.list(signal) : [],
       noteRunning(context, { manager, nodes: targets.map(({ node }) => node) }, signal).catch(
         warn("tasks that the swarm does not restart may stay down"),
       ),
@@ -103,7 +101,7 @@ export async function withTasksStopped<T>(
       });
     else if (nodes.length > 0 && !signal.aborted)
       // The manager of before may have been restarted, and have another address.
-      await retry(election, context.deps, signal, () => managerNow(context, signal))
+      await managerOnceBack(context, signal)
         .then((manager) => changeEach(context, { manager, nodes }, restore, signal))
         .catch(warn(`these nodes stay drained until you run belt up: ${names}`));
   }

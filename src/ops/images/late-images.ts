@@ -2,7 +2,6 @@ import { emit } from "../../core/context.ts";
 import type { Leader } from "../../core/observe/leader.ts";
 import type { RunResults } from "../../core/run/results.ts";
 import type { Session } from "../../core/sessions.ts";
-import { throughElection } from "../../swarm/managers.ts";
 import { messageOf } from "../../util/errors.ts";
 import { pushedLabel, pushedTo, withPushed } from "./pushed-label.ts";
 import type { Relay, RelayContext } from "./relay.ts";
@@ -43,11 +42,9 @@ export class LateImages implements AsyncDisposable {
   async #open(leader: Leader): Promise<Relay | undefined> {
     const [context, signal] = [this.#context, this.#signal];
     try {
-      return await throughElection(context.deps.clock, signal, async () => {
-        const holders = (await leader.engine.nodes.list(signal)).filter((node) => pushedTo(node).length > 0);
-        if (holders.length === 0) return undefined;
-        return await (await import("./relay.ts")).openRelay(context, { leader, holders }, signal);
-      });
+      const holders = (await leader.managers.nodes.list(signal)).filter((node) => pushedTo(node).length > 0);
+      if (holders.length === 0) return undefined;
+      return await (await import("./relay.ts")).openRelay(context, { leader, holders }, signal);
     } catch (error) {
       signal.throwIfAborted();
       emit(context, {

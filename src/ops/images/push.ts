@@ -6,7 +6,7 @@ import { isPresent, type PresentView, pickViews } from "../../core/plan/pick.ts"
 import type { EngineCalls } from "../../swarm/api/calls.ts";
 import { asLocalFault, openLocalEngine } from "../../swarm/api/local-engine.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
-import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import type { ManagerApi, SwarmNode } from "../../swarm/engine.ts";
 import {
   type ImageIdentity,
   type ImageName,
@@ -115,7 +115,7 @@ export async function pushImages(
     ? await Promise.all(names.map((name) => fromEngine(calls, staging, name, signal)))
     : await fromArchive(context, { staging, names, input: input ?? "" }, signal);
   if (!to) noteUnmanaged(context, observed);
-  const manager = observed.leader.engine;
+  const manager = observed.leader.managers;
   const settled = await mapBounded(targets, maxParallel, (view) => pushTo(context, { view, offers, manager }, signal));
   return settled.map((result) => {
     if (result.status === "rejected") throw result.reason;
@@ -238,7 +238,7 @@ function chosenFrom(
 interface Target {
   readonly view: PresentView;
   readonly offers: readonly Offer[];
-  readonly manager: Engine;
+  readonly manager: ManagerApi;
 }
 
 /** One image after another, so that a layer that they share is sent once. */
@@ -283,7 +283,7 @@ async function pushTo(
   return { machine: view.name, images, error: undefined };
 }
 
-async function labelNode(manager: Engine, seen: SwarmNode, images: readonly SentImage[], signal: AbortSignal) {
+async function labelNode(manager: ManagerApi, seen: SwarmNode, images: readonly SentImage[], signal: AbortSignal) {
   const paths = images.map(({ reference }) => pushedPath(nameOf(reference)));
   if (withPushed(seen, paths) === (seen.labels[pushedLabel] ?? "")) return;
   await despiteConflicts(async () => {

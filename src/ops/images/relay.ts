@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { type ClusterContext, type EngineContext, emit, machinesByName, reach } from "../../core/context.ts";
-import { type Leader, noManager } from "../../core/observe/leader.ts";
+import type { Leader } from "../../core/observe/leader.ts";
 import type { PhaseResult } from "../../core/run/results.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { Machine } from "../../providers/provider.ts";
@@ -15,6 +15,7 @@ import {
   referenceOf,
   type StoredImage,
 } from "../../swarm/image-reference.ts";
+import { noManager } from "../../swarm/managers.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { messageOf } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";

@@ -18,9 +18,7 @@ import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Operation } from "../../state/journal/records.ts";
 import type { Outcome } from "../../state/result.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
-import { election } from "../../swarm/managers.ts";
 import { isManager, isMember } from "../../swarm/members.ts";
-import { retry } from "../../util/async/retry.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -195,7 +193,7 @@ export async function promote(
     await guardNewManagers(context, { names: [view.name], swarm: manager }, { allowBadEngine }, signal);
     const { connection } = await reach(context, view.machine, signal);
     requireRoom(view.name, (await inspectDisk(connection, { measures: false }, signal)).freeMiB);
-    await retry(election, context.deps, signal, () => setRole(manager, node.id, "manager", signal));
+    await setRole(manager, node.id, "manager", signal);
   }
   await until(
     context,

@@ -8,7 +8,6 @@ import { upstreamOf } from "../../core/plan/engine-versions.ts";
 import { type Allowing, cutsOverlays, faultOf, wayOut } from "../../core/plan/known-bad.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
-import { throughElection } from "../../swarm/managers.ts";
 import { isMember } from "../../swarm/members.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -71,8 +70,7 @@ export async function guardNewManagers(
   signal: AbortSignal,
 ): Promise<void> {
   if (allowBadEngine || names.length === 0) return;
-  const { clock } = context.deps;
-  const nodes = "nodes" in swarm ? await throughElection(clock, signal, () => swarm.nodes.list(signal)) : swarm;
+  const nodes = "nodes" in swarm ? await swarm.nodes.list(signal) : swarm;
   const version = upstreamOf(nodes.find(({ manager }) => manager?.leader)?.engineVersion ?? "");
   const fault = faultOf(version, "snapshots");
   const snapshot = fault && (await snapshotAtRisk(context, nodes, signal));

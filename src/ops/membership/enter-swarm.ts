@@ -6,6 +6,7 @@ import type { HostFacts } from "../../core/hosts/inspect/facts.ts";
 import { restartEngine } from "../../core/hosts/swarm-state.ts";
 import { predecessorOf } from "../../core/observe/former-node.ts";
 import type { Leader } from "../../core/observe/leader.ts";
+import { managersVia } from "../../core/observe/managers.ts";
 import type { NetworksByMachine } from "../../core/plan/address-pools.ts";
 import {
   availabilityLabel,
@@ -60,7 +61,7 @@ export interface Entry {
   /** The manager whose swarm the user chose for the cluster. */
   readonly adopt: string | undefined;
   /** Called before a machine joins as a manager. @throws BeltError `guard.bad-engine` */
-  readonly guardManager: (name: string, swarm: Leader["engine"]) => Promise<void>;
+  readonly guardManager: (name: string, swarm: Leader["managers"]) => Promise<void>;
   /** Absent in a swarm that this command starts. */
   readonly images: LateImages | undefined;
   readonly session: Session;
@@ -83,13 +84,7 @@ type Joined = JoinResult & PhaseResult & { readonly leader: Leader };
 export async function enterSwarm(entry: Entry, signal: AbortSignal): Promise<ExpectedNode> {
   const { name, role } = entry.node;
   const joined = role === "manager" ? await enterAsManager(entry, signal) : await enterAsWorker(entry, signal);
-  const { clock, random } = entry.context.deps;
-  // The engine of another manager may be restarting: the swarm then elects a leader.
-  const labelled = () =>
-    retry(election, { clock, random }, signal, (attempt) =>
-      label(entry, attempt === 1 ? joined : { ...joined, node: undefined }, signal),
-    );
-  await entry.results.phase(name, "label", labelled);
+  await entry.results.phase(name, "label", () => label(entry, joined, signal));
   return { name, nodeId: joined.nodeId, role };
 }
 
@@ -205,8 +200,8 @@ async function resumeAsManager(entry: Entry, local: LocalSwarm, signal: AbortSig
     if (swarm.state === "active" && swarm.isManager) throw error;
     entry.formation.failed(entry.node.name);
     const leader = await entry.formation.leader.catch(() => undefined);
-    const isDropped = async ({ engine }: Leader) =>
-      (await engine.nodes.list(signal)).every(({ id }) => id !== swarm.nodeId);
+    const isDropped = async ({ managers }: Leader) =>
+      (await managers.nodes.list(signal)).every(({ id }) => id !== swarm.nodeId);
     if (!leader || !(swarm.state === "active" || (await isDropped(leader)))) throw error;
     return await join(entry, leader, signal);
   }
@@ -233,9 +228,15 @@ async function lead(entry: Entry, local: LocalSwarm, signal: AbortSignal): Promi
   );
   if (context.journal.state.swarmId !== result.swarmId)
     await context.journal.record({ kind: "swarm", swarmId: result.swarmId });
-  await context.lock.meet(session.engine, signal);
+  const managers = managersVia(context, { by: session });
+  await context.lock.meet(managers, signal);
   if (result.effect === "changed" && settings.autolock) await rememberUnlockKey(context, session.engine, signal);
-  const leader: Leader = { name: node.name, engine: session.engine, address: hostAndPort(address, managementPort) };
+  const leader: Leader = {
+    name: node.name,
+    engine: session.engine,
+    managers,
+    address: hostAndPort(address, managementPort),
+  };
   entry.formation.offer(leader);
   return { effect: result.effect, detail: "manager", nodeId: result.nodeId, leader };
 }
@@ -264,10 +265,10 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
   const isSettled = before?.state === "active" || before?.state === "inactive";
   const local = isSettled ? before : (await session.engine.info(signal)).swarm;
   if (node.role === "manager" && local.state === "inactive") requireRoom(node.name, entry.facts.freeDiskMiB);
-  if (node.role === "manager" && local.state !== "active") await entry.guardManager(node.name, leader.engine);
+  if (node.role === "manager" && local.state !== "active") await entry.guardManager(node.name, leader.managers);
   // The successor of a lost, drained node joins drained, or tasks would start on it before it inherits that availability.
   const nodes =
-    context.spec.watch && local.state === "inactive" ? await entry.earlier.of(leader.engine, session, signal) : [];
+    context.spec.watch && local.state === "inactive" ? await entry.earlier.of(leader.managers, session, signal) : [];
   const isAfterLoss = nodes.some(
     (one) => machineNameOf(one) === node.name && lostLabel in one.labels && one.availability === "drain",
   );
@@ -277,7 +278,7 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
       {
         engine: session.engine,
         local,
-        managers: [leader.engine],
+        managers: leader.managers,
         role: node.role,
         request: {
           ...addressesOf(entry),
@@ -298,7 +299,7 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
     return { ...result, detail: node.role, leader };
   } catch (error) {
     if (node.role === "manager" && local.state === "inactive")
-      await removeFailedManager(session.engine, leader.engine, signal).catch(() => signal.throwIfAborted());
+      await removeFailedManager(session.engine, leader.managers, signal).catch(() => signal.throwIfAborted());
     throw error;
   }
 }
@@ -312,8 +313,8 @@ async function label(
   const wait = { ms: reportDeadlineMs, what: `the managers did not list the node ${nodeId}` };
   const [present, nodes] = await Promise.all([
     // An engine that has just joined may not have reported to the managers yet.
-    listed ?? poll(context.deps, wait, signal, () => leader.engine.nodes.get(nodeId, signal)),
-    entry.earlier.of(leader.engine, { machine: session.machine, except: nodeId }, signal),
+    listed ?? poll(context.deps, wait, signal, () => leader.managers.nodes.get(nodeId, signal)),
+    entry.earlier.of(leader.managers, { machine: session.machine, except: nodeId }, signal),
   ]);
   const { id: machineId, privateAddress, publicAddress } = session.machine;
   const former = formerNodes(nodes, { machineId, nodeId, addresses: [privateAddress, publicAddress] });
@@ -323,10 +324,10 @@ async function label(
     : present && availabilityToSet(node, present);
   // Restore the services first: activating the node would stop tasks that an interrupted command was still moving.
   if (availability === "active" && present?.availability !== "active")
-    await restoreSpecsFor(context, { manager: leader.engine, node: { id: nodeId, hostname: node.name } }, signal);
+    await restoreSpecsFor(context, { manager: leader.managers, node: { id: nodeId, hostname: node.name } }, signal);
   // A node without our label has just joined, and has served nobody.
   if (availability === "drain" && present?.availability !== "drain" && present?.labels[availabilityLabel]) {
-    await untilMigrated(context, { manager: leader.engine, nodes: [present] }, signal);
+    await untilMigrated(context, { manager: leader.managers, nodes: [present] }, signal);
     await trafficOf(context)?.takeOut({ of: [session.machine], reason: "drain" }, signal);
   }
   const { zone } = session.machine;
@@ -344,12 +345,12 @@ async function label(
   // The name alone is no reason for an update: the nodes of earlier versions lack it, and are up to date.
   const needsName = present?.hostname !== node.name || nameLabel in present.labels;
   const named = needsName ? { ...settings, labels: { ...labels, [nameLabel]: node.name } } : settings;
-  const apply = () => applyNodeSettings(leader.engine, nodeId, named, signal);
+  const apply = () => applyNodeSettings(leader.managers, nodeId, named, signal);
   const isUpToDate = present !== undefined && hasNodeSettings(present, settings);
   const effect = isUpToDate ? "unchanged" : await context.journal.around("update", node.name, apply);
   // The former nodes are removed last: until the new node has their labels, they hold the only copy.
   for (const { id } of former)
-    await context.journal.around("update", node.name, () => leader.engine.nodes.remove(id, true, signal));
+    await context.journal.around("update", node.name, () => leader.managers.nodes.remove(id, true, signal));
   return { effect: former.length > 0 ? "changed" : effect, detail: node.availability };
 }
 

@@ -1,6 +1,7 @@
 import { type ClusterContext, type EngineContext, emit, type LiveCluster, reach } from "../../core/context.ts";
 import { queryOwnNode } from "../../core/observe/identity.ts";
-import { type ManagerClient, managerAmong } from "../../core/observe/manager-client.ts";
+import { managerAmong } from "../../core/observe/manager-client.ts";
+import { managersVia } from "../../core/observe/managers.ts";
 import { observe } from "../../core/observe/observe.ts";
 import type { OwnWord } from "../../core/observe/observed.ts";
 import { querySwarm } from "../../core/observe/query-swarm.ts";
@@ -12,13 +13,11 @@ import { cautious, type Overrides } from "../../core/run/overrides.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import { trafficOf } from "../../core/traffic/traffic-of.ts";
 import type { Machine } from "../../providers/provider.ts";
-import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import type { Engine, ManagerApi, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { election } from "../../swarm/managers.ts";
 import { isManager, isMember } from "../../swarm/members.ts";
 import { unlabelNodes, unlabelSwarm } from "../../swarm/own-labels.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
-import { retry } from "../../util/async/retry.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { bringBackOn } from "../drain/bring-back.ts";
 import { guardDrained } from "../drain/data-guard.ts";
@@ -44,11 +43,11 @@ export async function leaveAll(
   const answer = await checkSwarmLock(context, machines, signal);
   // First, or a watcher would recreate what is removed.
   if (context.spec.watch && answer?.kind === "answered")
-    await (await import("../../core/shared/record.ts")).withdrawShared(answer.by.engine, signal);
+    await (await import("../../core/shared/record.ts")).withdrawShared(managersVia(context, answer), signal);
   const staying = new Map([...machines].filter(([, { given }]) => given?.taken === false));
-  let manager: Engine | undefined;
+  let manager: ManagerApi | undefined;
   if (staying.size > 0 && answer?.kind === "answered") {
-    await endInterrupted(context, { manager: answer.by.engine }, signal); // the labels say what to restore
+    await endInterrupted(context, { manager: managersVia(context, answer) }, signal); // the labels say what to restore
     const going = await goingFrom(context, staying, signal);
     // Whoever ends the cluster has agreed to what its machines do; only the quorum of the others is not theirs.
     const overrides = { ...cautious, acceptNoSpare: true, allowDataLoss: true, force: true, among: machines };
@@ -56,7 +55,7 @@ export async function leaveAll(
     if (left.length < going.length) return false;
     const isGone = left.some(({ name }) => name === answer.by.machine.name);
     const after = isGone ? await querySwarm(context, staying, signal) : answer;
-    if (after.kind === "answered") manager = after.by.engine;
+    if (after.kind === "answered") manager = managersVia(context, after);
   }
   if (manager) {
     const engine = manager;
@@ -168,7 +167,7 @@ export async function leaveSwarm(
 
 /** One node, the machine that it is, and a manager to ask. */
 export interface NodeAtHand {
-  readonly manager: ManagerClient;
+  readonly manager: ManagerApi;
   readonly node: SwarmNode;
   readonly view: PresentView;
 }
@@ -212,7 +211,7 @@ async function forgetFormer(
 
 /** A node that no engine runs as any more, its display name, and a manager to ask. */
 interface DeadNode {
-  readonly manager: ManagerClient;
+  readonly manager: ManagerApi;
   readonly node: SwarmNode;
   readonly name: string;
 }
@@ -224,7 +223,7 @@ export async function forgetNode(
   signal: AbortSignal,
 ): Promise<void> {
   if (isMember(node)) await makeWorker(context, { manager, node, name }, signal);
-  await takeOff(context, { manager, node }, signal);
+  await manager.nodes.remove(node.id, true, signal);
 }
 
 /** Demotes a manager, and waits until the others and its own engine know: a promotion or a leave before that would fail. */
@@ -263,8 +262,7 @@ export async function makeWorker(
     const seen = await manager.nodes.get(node.id, inner);
     return !seen || (seen.role === "worker" && !isMember(seen));
   };
-  const giveRole = (role: SwarmNode["role"]) =>
-    retry(election, context.deps, signal, () => setRole(manager, node.id, role, signal));
+  const giveRole = (role: SwarmNode["role"]) => setRole(manager, node.id, role, signal);
   const what = `${name} was demoted, but the swarm still lists it as a manager`;
   const now = await nodeNow(manager, node, signal);
   if (now.role === "worker" && isMember(now)) {
@@ -343,16 +341,7 @@ async function depart(context: EngineContext, { manager, node, view }: NodeAtHan
     emit(context, { event: "note", machine: view.name, message });
   }
   // The managers see a node that has left as down only some heartbeats later; its own answer is enough.
-  await takeOff(context, { manager, node }, signal);
-}
-
-/** After the leader's own demotion, nodes cannot be removed until there is a new leader. */
-async function takeOff(
-  { deps }: Pick<ClusterContext, "deps">,
-  { manager, node }: Pick<NodeAtHand, "manager" | "node">,
-  signal: AbortSignal,
-): Promise<void> {
-  await retry(election, deps, signal, () => manager.nodes.remove(node.id, true, signal));
+  await manager.nodes.remove(node.id, true, signal);
 }
 
 /** Looks again, at the machines too: a manager may have failed or been switched off since the command began. */

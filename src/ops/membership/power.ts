@@ -14,9 +14,7 @@ import { trafficOf } from "../../core/traffic/traffic-of.ts";
 import type { EmptyStop } from "../../state/journal/records.ts";
 import type { Outcome } from "../../state/result.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
-import { election } from "../../swarm/managers.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
-import { retry } from "../../util/async/retry.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -159,7 +157,7 @@ export async function undrain(context: LiveCluster, seen: Observed["nodes"], sig
   try {
     const machines = await machinesByName(context, signal);
     const manager = await managerAmong(context, machines, "", signal);
-    const nodes = seen ?? (await retry(election, context.deps, signal, () => manager.nodes.list(signal)));
+    const nodes = seen ?? (await manager.nodes.list(signal));
     const drained = nodes.filter((node) => node.availability === "drain" && unpaused(node));
     await changeEach(context, { manager, nodes: drained }, unpaused, signal);
     // A watcher removes the mark itself, once the node is ready.

@@ -14,7 +14,6 @@ import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { throughElection } from "../../swarm/managers.ts";
 import { isMember } from "../../swarm/members.ts";
 import { poll } from "../../util/async/wait.ts";
 import { changeOneByOne } from "./change-nodes.ts";
@@ -66,7 +65,7 @@ async function observeThrough(
   signal: AbortSignal,
 ): Promise<Observed> {
   const { leader, machines, words: reported = new Map<string, OwnWord>() } = reconciling;
-  const nodes = await throughElection(context.deps.clock, signal, () => leader.engine.nodes.list(signal));
+  const nodes = await leader.managers.nodes.list(signal);
   const others = [...machines.values()].filter(({ id }) => !reported.has(id));
   const queried = await queryDoubtful(context, others, nodes, signal);
   return await observedFrom(context, machines, { nodes, words: new Map([...queried, ...reported]) });
@@ -125,22 +124,22 @@ async function removeDeadNodes(
 async function removeDeadNode(
   context: Pick<ClusterContext, "deps" | "fleet" | "journal" | "spec">,
   { stale, observed }: { readonly stale: SwarmNode; readonly observed: Observed },
-  { leader: { engine }, machines }: Reconciling,
+  { leader: { managers }, machines }: Reconciling,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
   const name = nodeName(stale, observed);
-  const node = isDead(stale, observed) ? stale : await untilDown(context, { engine, stale, name }, signal);
+  const node = isDead(stale, observed) ? stale : await untilDown(context, { managers, stale, name }, signal);
   if (!node) return { effect: "unchanged", detail: "is no longer listed" };
   if (node.status === "ready" && !isDead(node, observed))
     return { effect: "unchanged", detail: "has no machine in this cluster, but is still ready: not removed" };
   if (isMember(node)) {
-    const nodes = await throughElection(context.deps.clock, signal, () => engine.nodes.list(signal));
+    const nodes = await managers.nodes.list(signal);
     const now = { nodes, words: observed.words };
     enforce(judgeNode("demote", node, await observedFrom(context, machines, now)), true); // already dead: no spare manager is lost
   }
   return await context.journal.around("leave", name, async () => {
     await rememberOrphan(context, node, observed);
-    await forgetNode(context, { manager: engine, node, name }, signal);
+    await forgetNode(context, { manager: managers, node, name }, signal);
     return { effect: "changed", detail: "its machine is gone; the node was removed" };
   });
 }
@@ -148,16 +147,19 @@ async function removeDeadNode(
 /** Waits until the swarm lists a node as down, or the time is up. The node list lags after a failure and after a change of leader. */
 async function untilDown(
   context: Pick<ClusterContext, "deps">,
-  { engine, stale, name }: { readonly engine: Leader["engine"]; readonly stale: SwarmNode; readonly name: string },
+  {
+    managers,
+    stale,
+    name,
+  }: { readonly managers: Leader["managers"]; readonly stale: SwarmNode; readonly name: string },
   signal: AbortSignal,
 ): Promise<SwarmNode | undefined> {
-  const { clock } = context.deps;
   const message = `waiting to remove a node that has no machine in this cluster: the swarm lists it as ${stale.status}, not yet as down`;
   emit(context, { event: "note", machine: name, message });
   const ms = stale.status === "ready" ? listLagMs.ready : listLagMs.unclear;
   let node: SwarmNode | undefined;
   await poll(context.deps, { ms, everyMs: 1000, what: `the swarm does not list ${name} as down` }, signal, async () => {
-    node = await throughElection(clock, signal, () => engine.nodes.get(stale.id, signal));
+    node = await managers.nodes.get(stale.id, signal);
     return !node || node.status === "down";
   });
   return node;

@@ -4,7 +4,6 @@ import { querySwarm, readingDeadlineMs, type SwarmAnswer } from "../../core/obse
 import { describeChange, settingsToChange } from "../../core/plan/swarm-settings.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmObject, SwarmSettings } from "../../swarm/engine.ts";
-import { throughElection } from "../../swarm/managers.ts";
 import { defaultDataPathPort } from "../../swarm/ports.ts";
 import { rememberUnlockKey } from "./unlock.ts";
 
@@ -42,19 +41,17 @@ async function remember(
  */
 export async function keepSwarmSettings(
   context: Pick<ClusterContext, "deps" | "journal" | "spec" | "unlockKeys">,
-  { name, engine }: Leader,
+  { name, managers }: Leader,
   signal: AbortSignal,
   mayChange = true,
 ): Promise<{ readonly swarm: SwarmObject; readonly isChanged: boolean }> {
-  const patiently = <T>(call: () => Promise<T>): Promise<T> => throughElection(context.deps.clock, signal, call);
-  const swarm = await patiently(() => engine.swarm.inspect(signal));
+  const swarm = await managers.swarm.inspect(signal);
   const { settings } = swarm;
   await remember(context, settings);
   const change = mayChange ? settingsToChange(context.spec.swarm, settings) : {};
   const changes = describeChange(settings, change);
-  if (changes.length > 0)
-    await context.journal.around("update", name, () => patiently(() => engine.swarm.configure(change, signal)));
-  if (change.autolock ?? settings.autolock) await rememberUnlockKey(context, engine, signal);
+  if (changes.length > 0) await context.journal.around("update", name, () => managers.swarm.configure(change, signal));
+  if (change.autolock ?? settings.autolock) await rememberUnlockKey(context, managers, signal);
   if (changes.length === 0) return { swarm, isChanged: false };
   emit(context, { event: "note", message: `changed the swarm's settings: ${changes.join("; ")}` });
   return { swarm, isChanged: true };

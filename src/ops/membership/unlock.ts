@@ -1,7 +1,7 @@
 import { answerDeadlineMs, type ClusterContext, type EngineContext, reach } from "../../core/context.ts";
 import { readNodeKey, usualRoot } from "../../core/hosts/swarm-state.ts";
 import type { Machine } from "../../providers/provider.ts";
-import type { Engine, LocalSwarm, SwarmNode } from "../../swarm/engine.ts";
+import type { Engine, LocalSwarm, ManagerApi, SwarmNode } from "../../swarm/engine.ts";
 import { unlockedNodeKey } from "../../swarm/node-key.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
@@ -38,7 +38,7 @@ export async function unlockAgain(context: KeyHolder, engine: Engine, signal: Ab
 /** Remembers the unlock key of a swarm, if it has one, and returns it. */
 export async function rememberUnlockKey(
   { unlockKeys }: KeyHolder,
-  engine: Engine,
+  engine: ManagerApi,
   signal: AbortSignal,
 ): Promise<Secret | undefined> {
   const key = await engine.swarm.unlockKey(signal);

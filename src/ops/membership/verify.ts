@@ -8,7 +8,6 @@ import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineOf } from "../../swarm/identity.ts";
 import { type ExpectedNode, faultsOf, verifySwarm } from "../../swarm/join/verify.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { throughElection } from "../../swarm/managers.ts";
 import { isAlive, isManager, isMember, membersOf } from "../../swarm/members.ts";
 import { faultToleranceOf } from "../../swarm/quorum.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
@@ -46,7 +45,7 @@ export async function verify(
   const names = new Map(members.map(({ nodeId, name }) => [nodeId, name]));
   const confirm = async (): Promise<PhaseResult> => {
     const within = (deadlineMs: number, waitedMs = 0) =>
-      verifySwarm(leader.engine, members, { ...limits, deadlineMs, waitedMs }, signal);
+      verifySwarm(leader.managers, members, { ...limits, deadlineMs, waitedMs }, signal);
     const untilRight = () =>
       within(diagnoseAfterMs).catch(async (error: unknown) => {
         if (!isBeltError(error, "swarm.unverified")) throw error;
@@ -65,7 +64,7 @@ export async function verify(
     });
     dead = deadVoters(context, nodes, names);
     const ours = nodes.filter(({ id }) => names.has(id));
-    pins = await throughElection(limits.clock, signal, () => stalePins(leader.engine, ours, signal));
+    pins = await stalePins(leader.managers, ours, signal);
     return { effect: "unchanged", detail: compressNames(members.map(({ name }) => name)) };
   };
   // Failures are in the results, so the command ends as partly done.

@@ -3,7 +3,7 @@ import { interruptedIn } from "../../core/run/interrupted.ts";
 import { swarmHolder } from "../../core/run/lock-state.ts";
 import { upCommand } from "../../core/run/outcome.ts";
 import { livingWatchers, readRecord } from "../../core/shared/record.ts";
-import type { Engine } from "../../swarm/engine.ts";
+import type { ManagerApi } from "../../swarm/engine.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { type RolloutStatus, rolloutStatus } from "../rollout/status.ts";
 import { lastAlerts } from "../watch/alerts.ts";
@@ -12,7 +12,7 @@ import type { Activity, RolloutProgress, WatchActivity } from "./types.ts";
 /** Who is at work on a cluster, from its folder and from a manager, if one answers. */
 export async function activityOf(
   context: ClusterContext,
-  manager: Engine | undefined,
+  manager: ManagerApi | undefined,
   signal: AbortSignal,
 ): Promise<Activity> {
   const { spec, journal } = context;
@@ -54,7 +54,7 @@ function progressOf(rollout: RolloutStatus): RolloutProgress {
 
 async function watchActivity(
   { deps }: Pick<ClusterContext, "deps">,
-  manager: Engine,
+  manager: ManagerApi,
   signal: AbortSignal,
 ): Promise<WatchActivity> {
   const [record, { nowMs = deps.clock.now() }] = await Promise.all([readRecord(manager, signal), manager.info(signal)]);

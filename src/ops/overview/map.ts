@@ -1,7 +1,7 @@
 import type { EngineContext } from "../../core/context.ts";
 import { judgeServices } from "../../core/observe/judge-services.ts";
 import type { MachineView, Observed } from "../../core/observe/observed.ts";
-import type { Engine, Resources, SwarmNode } from "../../swarm/engine.ts";
+import type { ManagerApi, Resources, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import type { Ending } from "../../swarm/tasks/endings.ts";
 import { isShort, type Judged, whyDown } from "../../swarm/tasks/judge.ts";
@@ -18,7 +18,7 @@ import type { MapMachine, MapNode, MapService, MapTask, SwarmMap } from "./types
  */
 export async function swarmMap(
   context: EngineContext,
-  { observed, manager, endings }: { observed: Observed; manager: Engine; endings: Map<string, Ending> },
+  { observed, manager, endings }: { observed: Observed; manager: ManagerApi; endings: Map<string, Ending> },
   signal: AbortSignal,
 ): Promise<SwarmMap> {
   const { nodes = [] } = observed;

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { type LiveCluster, reach } from "../../core/context.ts";
-import { openManagers } from "../../core/observe/managers.ts";
+import { type OpenSwarm, openSwarm } from "../../core/observe/open-swarm.ts";
 import { isPresent, pickViews } from "../../core/plan/pick.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
@@ -98,21 +98,21 @@ export async function prune(
 }
 
 async function prepare(context: LiveCluster, names: readonly string[] | undefined, signal: AbortSignal) {
-  const managers = await openManagers(context, signal);
+  const managers = await openSwarm(context, signal);
   const { machines } = managers.observed;
   const all = machines.filter(isPresent).filter(({ machine, node }) => node && machine.state.kind === "running");
   const targets = names ? pickViews(names, machines) : all;
-  return { targets, needed: await managers.call(signal, (manager) => readNeeded(manager, signal)) };
+  return { targets, needed: await readNeeded(managers, signal) };
 }
 
 const spec = z.record(z.string(), z.unknown());
 const serviceSchema = z.object({ Spec: spec, PreviousSpec: spec.nullish() });
 
-async function readNeeded({ engine, calls }: Session, signal: AbortSignal): Promise<Needed> {
+async function readNeeded(swarm: OpenSwarm, signal: AbortSignal): Promise<Needed> {
   const [services, configs, tasks] = await Promise.all([
-    calls.list("/services", serviceSchema, signal),
-    engine.configs.list(revisionLabel, signal),
-    engine.tasks.history(signal),
+    swarm.calls.list("/services", serviceSchema, signal),
+    swarm.configs.list(revisionLabel, signal),
+    swarm.tasks.history(signal),
   ]);
   const specs = [
     ...services.flatMap(({ Spec, PreviousSpec }) => [Spec, PreviousSpec ?? Spec]),

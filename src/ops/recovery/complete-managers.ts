@@ -96,7 +96,7 @@ export async function forgetLost(
     const name = nodeName(node, observed);
     const forget = async (): Promise<PhaseResult> => {
       await rememberOrphan(context, node, observed);
-      await observed.leader.engine.nodes.remove(node.id, true, signal);
+      await observed.leader.managers.nodes.remove(node.id, true, signal);
       return { effect: "changed", detail: "its old node was removed" };
     };
     await results.phase(name, "leave", () => context.journal.around("leave", name, forget));

@@ -1,14 +1,14 @@
 import { type ClusterContext, emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
 import { probeContainer } from "../../core/hosts/probe-container.ts";
 import { judgeServices, readEvidence } from "../../core/observe/judge-services.ts";
-import { leaderAmong, noManager } from "../../core/observe/leader.ts";
+import { leaderAmong } from "../../core/observe/leader.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { canLead } from "../../core/run/node-wait.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { StoredObject } from "../../swarm/engine.ts";
-import { isTransient } from "../../swarm/managers.ts";
+import { isTransient, noManager } from "../../swarm/managers.ts";
 import { isShort, unclearText } from "../../swarm/tasks/judge.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import { unlockManager } from "../membership/unlock-swarm.ts";

@@ -3,11 +3,11 @@ import { emit, type LiveCluster, machinesByName, reach } from "../../core/contex
 import { probeContainer } from "../../core/hosts/probe-container.ts";
 import { runHook } from "../../core/hosts/steps/hooks.ts";
 import { judgeServices, readEvidence } from "../../core/observe/judge-services.ts";
-import { type ManagerClient, managerNow } from "../../core/observe/manager-client.ts";
+import { managerNow } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { Machine } from "../../providers/provider.ts";
-import type { FailedTask } from "../../swarm/engine.ts";
+import type { FailedTask, ManagerApi } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { isTransient } from "../../swarm/managers.ts";
 import type { Ending } from "../../swarm/tasks/endings.ts";
@@ -162,7 +162,7 @@ export async function readBaseline(context: LiveCluster, isRepair: boolean, sign
 
 async function judgeNow(
   context: LiveCluster,
-  manager: ManagerClient,
+  manager: ManagerApi,
   signal: AbortSignal,
   found = new Map<string, Ending>(),
 ): Promise<readonly Judged[]> {
@@ -182,7 +182,7 @@ function withLost({ journal }: LiveCluster, services: readonly Judged[]): Readon
 
 /** The tasks that have failed on these nodes since the baseline, of services that were whole then. A missing image is no node's fault. */
 export async function failedSince(
-  manager: ManagerClient,
+  manager: ManagerApi,
   { services, ran, failed }: Baseline,
   nodeIds: readonly string[],
   signal: AbortSignal,
@@ -243,7 +243,7 @@ export async function untilConverged(
   if (!baseline.ran.values().some((running) => running > 0)) return;
   const { clock } = context.deps;
   let since = clock.elapsed();
-  let manager: ManagerClient | undefined;
+  let manager: ManagerApi | undefined;
   let lacks: readonly Lack[] = []; // the last that were seen: tasks may start and end again and again
   const found = new Map<string, Ending>();
   const failures = new Map<string, FailedTask>(); // the swarm keeps only the last few
@@ -252,7 +252,7 @@ export async function untilConverged(
   const hasHeld = async (): Promise<boolean> => {
     const wholeSince = since;
     since = Number.POSITIVE_INFINITY; // also if no manager answers
-    manager ??= await managerNow(context, signal);
+    manager ??= (await managerNow(context, signal)).withoutWaiting;
     const now = lackingSince(baseline.ran, await judgeNow(context, manager, signal, found));
     if (now.length > 0) lacks = now;
     for (const task of await failedSince(manager, baseline, [nodeId], signal)) failures.set(task.id, task);

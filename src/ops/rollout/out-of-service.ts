@@ -7,13 +7,13 @@ import {
   reach,
 } from "../../core/context.ts";
 import { whenNodesKnown } from "../../core/observe/known-nodes.ts";
-import { type ManagerClient, managerAmong, managerNow } from "../../core/observe/manager-client.ts";
+import { managerAmong, managerNow } from "../../core/observe/manager-client.ts";
 import type { Allowing } from "../../core/plan/known-bad.ts";
 import { beforeCordon, cordonLabel } from "../../core/plan/owned-labels.ts";
 import type { PresentView } from "../../core/plan/pick.ts";
 import { nodeNow, until, untilItLeads } from "../../core/run/node-wait.ts";
 import type { Overrides } from "../../core/run/overrides.ts";
-import type { NodeUpdate, SwarmNode } from "../../swarm/engine.ts";
+import type { ManagerApi, NodeUpdate, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { isAlive, isMember } from "../../swarm/members.ts";
 import { movesOf } from "../../swarm/tasks/moves.ts";
@@ -189,7 +189,7 @@ function staysMessage(managers: number): string {
 }
 
 /** Finds a manager that answers now: an earlier one may have been off in the meantime. */
-type Finder = (signal: AbortSignal) => Promise<ManagerClient>;
+type Finder = (signal: AbortSignal) => Promise<ManagerApi>;
 
 interface AtNode extends Allowing {
   readonly findManager: Finder;

@@ -1,5 +1,5 @@
 import { type HostKeeper, type LiveCluster, machinesByName } from "../../core/context.ts";
-import { type ManagerClient, managerNow } from "../../core/observe/manager-client.ts";
+import { managerNow } from "../../core/observe/manager-client.ts";
 import { guardElection } from "../../core/observe/manager-state.ts";
 import { observe } from "../../core/observe/observe.ts";
 import type { Observed } from "../../core/observe/observed.ts";
@@ -12,9 +12,10 @@ import { RunResults } from "../../core/run/results.ts";
 import { trafficOf } from "../../core/traffic/traffic-of.ts";
 import { flagsFor } from "../../state/journal/rollouts.ts";
 import type { Outcome } from "../../state/result.ts";
+import type { ManagerApi } from "../../swarm/engine.ts";
 import { isTransient } from "../../swarm/managers.ts";
 import { poll } from "../../util/async/wait.ts";
-import { BeltError, isBeltError } from "../../util/errors.ts";
+import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardStop, guardVolumes, takesAllWorkers } from "../drain/data-guard.ts";
@@ -171,9 +172,8 @@ async function notReady(
 ): Promise<readonly string[]> {
   let left = namesOf(views);
   if (left.length === 0) return left;
-  let manager: ManagerClient | undefined;
-  const retryIf = (error: unknown): boolean => isBeltError(error, "swarm.no-leader") || isTransient(error);
-  const wait = { ms: readyMs, everyMs: 500, retryIf, what: () => `not ready yet: ${compressNames(left)}` };
+  let manager: ManagerApi | undefined;
+  const wait = { ms: readyMs, everyMs: 500, retryIf: isTransient, what: () => `not ready yet: ${compressNames(left)}` };
   await poll(context.deps, wait, signal, async () => {
     manager ??= await managerNow(context, signal);
     const ready = (await manager.nodes.list(signal)).filter(({ status }) => status === "ready");

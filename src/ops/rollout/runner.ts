@@ -1,6 +1,6 @@
 import { rolloutOf } from "../../config/types.ts";
 import { emit, type HostKeeper, type LiveCluster, machinesByName } from "../../core/context.ts";
-import { managerNow } from "../../core/observe/manager-client.ts";
+import { managerNow, managerOnceBack } from "../../core/observe/manager-client.ts";
 import { observeKnownNodes } from "../../core/observe/observe.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import { enforce, type GuardedChange, judgeManagers } from "../../core/plan/guards.ts";
@@ -14,9 +14,7 @@ import type { Phase } from "../../state/events.ts";
 import type { ChangeKind, RolloutChange } from "../../state/journal/rollout-value.ts";
 import { lastRollout, recordedFlagsFor } from "../../state/journal/rollouts.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { election } from "../../swarm/managers.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
-import { retry } from "../../util/async/retry.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -159,9 +157,9 @@ export class Runner {
   /** Whether it may change the machines of a group now; if not, it is paused, and the journal says so. */
   async mayStart(group: string, method: Method, signal: AbortSignal): Promise<boolean> {
     if (this.isPausedFor(method)) return false;
-    const { deps, journal, lock } = this.#context;
+    const { journal, lock } = this.#context;
     const closed = method === "live" ? undefined : this.#closedWindow(group);
-    const asked = await retry(election, deps, signal, () => lock.pausedBy(signal));
+    const asked = await lock.pausedBy(signal);
     const by = asked ?? (closed && `the cluster file (window ${closed.window})`);
     if (by === undefined) return true;
     this.#pause = { by, opensAtMs: asked === undefined ? closed?.opensAtMs : undefined };
@@ -423,7 +421,7 @@ export class Runner {
     const nodes = views.flatMap(({ node }) => (node?.status === "ready" ? node : []));
     if (nodes.length === 0) return;
     try {
-      const manager = await retry(election, context.deps, signal, () => managerNow(context, signal));
+      const manager = await managerOnceBack(context, signal);
       await bringBackOn(context, { manager, nodes }, signal);
     } catch (error) {
       if (signal.aborted || !isBeltError(error)) throw error;

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { ClusterSpec } from "../../config/types.ts";
 import { type ClusterContext, emit, type LiveCluster, machinesByName } from "../../core/context.ts";
+import { managersVia } from "../../core/observe/managers.ts";
 import { querySwarm, readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { wasCordoned } from "../../core/plan/owned-labels.ts";
 import { changeActions } from "../../core/plan/plan.ts";
@@ -131,7 +132,7 @@ export async function publishRollout(
     const answer = await querySoon(context, signal);
     if (!answer || publishedElsewhere(context, answer.swarm)) return;
     const { engine } = answer.by;
-    await context.lock.meet(engine, signal, answer.swarm);
+    await context.lock.meet(managersVia(context, answer), signal, answer.swarm);
     await context.lock.assertHeld();
     const waits = (name: string): boolean => !starting.includes(name);
     const value =

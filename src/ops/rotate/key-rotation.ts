@@ -1,11 +1,12 @@
 import { type ClusterContext, emit } from "../../core/context.ts";
-import { managerOrNone, noManager } from "../../core/observe/leader.ts";
+import { managerOrNone } from "../../core/observe/leader.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import type { PresentView } from "../../core/plan/pick.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Phase } from "../../state/events.ts";
 import { operatorHere } from "../../state/keys/keys.ts";
 import { type KeyKind, mergeHistories } from "../../state/keys/rotations.ts";
+import { noManager } from "../../swarm/managers.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { publishHistory } from "../access/publish-history.ts";
 import type { RotationRequest } from "./types.ts";

@@ -1,12 +1,12 @@
 import { answerDeadlineMs, type ClusterContext, machinesByName } from "../../core/context.ts";
-import { noManager } from "../../core/observe/leader.ts";
+import { managersVia } from "../../core/observe/managers.ts";
 import type { Observed } from "../../core/observe/observed.ts";
-import { querySwarm, type SwarmAnswer } from "../../core/observe/query-swarm.ts";
+import { type Answered, querySwarm } from "../../core/observe/query-swarm.ts";
 import { nodeName } from "../../core/plan/findings.ts";
 import { isPresent } from "../../core/plan/pick.ts";
 import { authorityDigest } from "../../state/keys/keyring.ts";
 import { beginRootRotation, forgetExternalCas, rootProgress } from "../../swarm/api/root-ca.ts";
-import { isTransient } from "../../swarm/managers.ts";
+import { isTransient, noManager } from "../../swarm/managers.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
@@ -88,17 +88,18 @@ function nodesDown(names: readonly string[]): BeltError {
 }
 
 /** A manager that answers now: each reconnects to the others with its new certificate. */
-async function ask(context: ClusterContext, signal: AbortSignal): Promise<Extract<SwarmAnswer, { kind: "answered" }>> {
+async function ask(context: ClusterContext, signal: AbortSignal): Promise<Answered> {
   const answer = await querySwarm(context, await machinesByName(context, signal), signal);
   if (answer.kind === "none") throw noManager(answer.why);
-  await context.lock.meet(answer.by.engine, signal, answer.swarm);
+  await context.lock.meet(managersVia(context, answer), signal, answer.swarm);
   return answer;
 }
 
 async function replace(planning: Planning, step: Stepping, signal: AbortSignal): Promise<boolean> {
   const { context, request, from: begun } = planning;
   const target = request.swarmCa;
-  const { by, swarm } = await ask(context, signal);
+  const before = await ask(context, signal);
+  const { by, swarm } = before;
   const from = await step.begin(authorityDigest(swarm.root ?? ""));
   const isUnderWay = swarm.comingIssuer !== undefined && (target === undefined || begun !== undefined);
   if (from === authorityDigest(swarm.root ?? "") && !isUnderWay) {
@@ -111,7 +112,7 @@ async function replace(planning: Planning, step: Stepping, signal: AbortSignal):
     );
   }
   step.results.changed = true;
-  await untilRotated(planning, signal);
+  await untilRotated(planning, before, signal);
   const after = await ask(context, signal);
   if (target === "internal") await forgetExternalCas(after.by.calls, signal);
   if (authorityDigest(after.swarm.root ?? "") !== from) await noteReplaced(context, "swarm-ca", { from }, signal);
@@ -122,8 +123,12 @@ const externalHint =
   "Every manager must reach the external CA, whose TLS certificate must come from that same root. To leave one, it needs a signing profile named CA.";
 
 /** @throws BeltError `timeout`, with the nodes that lag. */
-async function untilRotated({ context, request, observed }: Planning, signal: AbortSignal): Promise<void> {
-  let manager: Awaited<ReturnType<typeof ask>> | undefined;
+async function untilRotated(
+  { context, request, observed }: Planning,
+  asked: Answered,
+  signal: AbortSignal,
+): Promise<void> {
+  const { calls } = managersVia(context, asked);
   let names: readonly string[] = [];
   const what = (): string =>
     names.length === 0
@@ -131,10 +136,7 @@ async function untilRotated({ context, request, observed }: Planning, signal: Ab
       : `${compressNames(names)} did not take the swarm's new root`;
   const ms = waitMs.least + waitMs.eachNode * (observed.nodes?.length ?? 0);
   const isOver = await poll(context.deps, { ms, everyMs: 500, what, retryIf: isTransient }, signal, async (inner) => {
-    const asked = manager ?? (await ask(context, inner));
-    manager = undefined;
-    const progress = await rootProgress(asked.by.calls, inner);
-    manager = asked;
+    const progress = await rootProgress(calls, inner);
     names = namesOf(
       asked.nodes.filter(({ id }) => progress.lagging.includes(id)),
       observed,

@@ -2,6 +2,8 @@ import { emit, type LiveCluster } from "../../core/context.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
+import { isNameTaken } from "../../swarm/api/refusal.ts";
+import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { RawObject } from "../../swarm/engine.ts";
 import {
   findService,
@@ -132,9 +134,7 @@ export async function applyStack(context: LiveCluster, request: Applying, signal
     await context.journal.around("update", on, async () => {
       const number = await beginRevision(context, { ...applying, verdicts }, signal);
       const mark = (change: Pick<Revision, "state"> & Partial<Revision>) =>
-        managers.call(signal, ({ engine }) =>
-          markRevision(engine.configs, { stack: live.name, number, ...change }, signal),
-        );
+        markRevision(managers.configs, { stack: live.name, number, ...change }, signal);
       try {
         await createObjects(applying, signal);
         const rest = await migrate(context, { ...applying, writes, number }, signal);
@@ -144,7 +144,7 @@ export async function applyStack(context: LiveCluster, request: Applying, signal
         if (isBeltError(error, "stack.failed", "engine.refused")) await mark({ state: "failed" });
         throw error;
       }
-      const read = () => managers.call(signal, (manager) => readStack(manager, live.name, signal));
+      const read = () => readStack(managers, live.name, signal);
       let after = await read();
       // An older belt, which knows no lease, may have deployed this stack meanwhile; it then decides what to remove.
       if (after.revisions[0]?.number !== number) return await mark({ state: "good" });
@@ -198,7 +198,7 @@ async function migrate(
     await converge(context, { ...applying, ...stage }, signal);
     started.push(...byName(own).keys());
     writes = writes.filter((one) => !own.includes(one));
-    const now = await managers.call(signal, (manager) => readStack(manager, scope, signal));
+    const now = await readStack(managers, scope, signal);
     requireUndisturbed(now, { ...applying, writes });
     before = await sampler(context, managers, scope, before.found)(signal, Promise.resolve([...now.services.values()]));
   }
@@ -320,14 +320,14 @@ async function beginRevision(
   const { clock, username, hostname } = context.deps;
   if (newest && isSame(live.content, content) && !hasOtherNetworks(live.content, content)) {
     const again = { stack, number: newest.number, state: "unfinished" } as const;
-    if (!isGood(newest)) await managers.call(signal, ({ engine }) => markRevision(engine.configs, again, signal));
+    if (!isGood(newest)) await markRevision(managers.configs, again, signal);
     return newest.number;
   }
   let number = newest?.number ?? 0;
   const add = async (data: Buffer, rest: Pick<Revision, "state" | "by" | "restores">): Promise<void> => {
     number += 1;
     const revision = { number, at: new Date(clock.now()).toISOString(), ...rest };
-    await managers.call(signal, ({ engine }) => addRevision(engine.configs, { stack, data, revision }, signal));
+    await despiteConflicts(() => addRevision(managers.configs, { stack, data, revision }, signal));
   };
   // Changes made with plain docker are stored as a revision first, so that a rollback returns to them.
   const found = {
@@ -352,11 +352,9 @@ async function beginRevision(
 
 async function createObjects({ plan, managers }: Applying, signal: AbortSignal): Promise<void> {
   await forAll(plan.creates, ({ kind, spec }) =>
-    managers.call(signal, ({ calls }) =>
-      calls.post(`/${kind}s/create`, spec, signal).catch((error: unknown) => {
-        if (!(isBeltError(error) && /already exists|name conflicts/.test(error.message))) throw error; // its reply was lost
-      }),
-    ),
+    managers.calls.post(`/${kind}s/create`, spec, signal).catch((error: unknown) => {
+      if (!isNameTaken(error)) throw error; // its reply was lost
+    }),
   );
 }
 
@@ -367,12 +365,10 @@ async function write(
   signal: AbortSignal,
 ): Promise<void> {
   const { plan, managers } = applying;
-  const live = await managers.call(signal, async (manager) =>
-    withConfigs(
-      manager,
-      { live: await readStack(manager, plan.live.name, signal), services: plan.desired.services },
-      signal,
-    ),
+  const live = await withConfigs(
+    managers,
+    { live: await readStack(managers, plan.live.name, signal), services: plan.desired.services },
+    signal,
   );
   // A port or volume that moves to another service must be released first.
   const holdersFor = ({ spec }: Write): readonly string[] =>
@@ -416,7 +412,7 @@ async function waitForPorts(
   signal: AbortSignal,
 ): Promise<void> {
   await poll(deps, { ms: 30_000, what: "the swarm did not free a port" }, signal, async () => {
-    const services = await managers.call(signal, ({ calls }) => listServices(calls, {}, signal));
+    const services = await listServices(managers.calls, {}, signal);
     return !round.some(({ spec }) =>
       services.some((other) => other.name !== nameOf(spec) && refusedPort(newClaims(live, spec), other)),
     );
@@ -436,11 +432,11 @@ async function writeOne(
   const spec = withValue(linked, force, Number(valueAt(before?.spec ?? {}, ...force) ?? 0) + (isForced ? 1 : 0));
   const writing = { spec, login: desired.logins.get(name), loginHash: loginHash(desired, name) };
   if (isMigration(spec) || before?.oneShot) return await runMigration(context, managers, writing, signal);
-  await managers.call(signal, async ({ calls }) => {
-    const now = await findService(calls, name, signal);
+  await despiteConflicts(async () => {
+    const now = await findService(managers.calls, name, signal);
     // An earlier attempt succeeded although its reply was lost; repeating it would run the job twice.
     if (now && now.jobIteration > (before?.jobIteration ?? -1) && isJob(spec)) return;
-    await writeService(calls, now, writing, signal);
+    await writeService(managers.calls, now, writing, signal);
   });
 }
 

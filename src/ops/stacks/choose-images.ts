@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { emit, type LiveCluster } from "../../core/context.ts";
-import type { Managers } from "../../core/observe/managers.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import { text } from "../../swarm/api/values.ts";
 import { type Platform, platformsText, runningOn } from "../../swarm/image-reference.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
@@ -15,7 +15,7 @@ export interface Chosen {
 
 interface Choosing {
   readonly images: readonly string[];
-  readonly managers: Managers;
+  readonly managers: OpenSwarm;
   /** The platforms that an image's registry has under a digest; `undefined` if it does not know that. */
   published(image: string, pinned: string): Promise<readonly Platform[] | undefined>;
 }
@@ -83,9 +83,9 @@ const nodeSchema = z.object({
 });
 
 /** The platforms of belt's machines that take tasks, without repeats. */
-async function platformsOfNodes(managers: Managers, signal: AbortSignal): Promise<readonly Platform[]> {
+async function platformsOfNodes(managers: OpenSwarm, signal: AbortSignal): Promise<readonly Platform[]> {
   const open = new Set(managers.observed.machines.flatMap(({ node }) => (node && isOpen(node) ? [node.id] : [])));
-  const nodes = await managers.call(signal, ({ calls }) => calls.list("/nodes", nodeSchema, signal));
+  const nodes = await managers.calls.list("/nodes", nodeSchema, signal);
   const platforms = nodes.flatMap(({ ID, Description }) => {
     const { OS: os = "", Architecture: own = "" } = Description?.Platform ?? {};
     return open.has(ID) && own !== "" ? [[`${os}/${own}`, { os, architecture: goNames[own] ?? own }] as const] : [];

@@ -1,5 +1,5 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
-import type { Managers } from "../../core/observe/managers.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import type { Held } from "../../core/run/under-lock.ts";
 import { goalOf } from "../../swarm/api/goal.ts";
 import type { TaskDetails } from "../../swarm/api/task-details.ts";
@@ -30,7 +30,7 @@ export interface Awaited extends StackOptions {
   readonly scope: Scope;
   /** What fails if they do not converge, such as `the stack shop`. */
   readonly title: string;
-  readonly managers: Managers;
+  readonly managers: OpenSwarm;
   /** As they were deployed. */
   readonly services: readonly RawObject[];
   /** By service that this command has written: what progress calls its work, and whether its tasks are replaced. */
@@ -223,7 +223,7 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
     sample = await sampleStack(signal, undefined, { nodes, replaced });
     const nowMs = clock.elapsed();
     if (nowMs - nodesMs > 10_000) {
-      [nodes, nodesMs] = [await managers.call(signal, ({ engine }) => engine.nodes.list(signal)), nowMs];
+      [nodes, nodesMs] = [await managers.nodes.list(signal), nowMs];
       const unplaced = courses.filter(({ verdict }) => verdict?.state === "unplaced" && awaited.graceMs === undefined);
       const mayGrow = unplaced.length > 0 ? await mayGrowFor(context, managers, signal) : () => false;
       for (const course of unplaced) course.awaitsGrowth = mayGrow(course.name);
@@ -299,7 +299,7 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
 }
 
 /** A job that has overrun goes on under any leader. Any manager may lead next, so all engines need a restart. */
-function overrunHint(failed: readonly Course[], { observed }: Managers): string | undefined {
+function overrunHint(failed: readonly Course[], { observed }: OpenSwarm): string | undefined {
   const jobs = failed.filter(({ verdict }) => verdict?.state === "overrun");
   if (jobs.length === 0) return undefined;
   const managers = compressNames(observed.machines.flatMap(({ name, node }) => (node?.manager ? name : [])));
@@ -347,9 +347,7 @@ export async function concludeSettled(
   }
   if (found.size === 0) return;
   const machines = () => managers.observed;
-  await managers
-    .call(signal, ({ engine }) => noteEndings(context, { manager: engine, machines, found }, signal))
-    .catch(() => signal.throwIfAborted()); // without the note, later commands ask the node
+  await noteEndings(context, { manager: managers, machines, found }, signal).catch(() => signal.throwIfAborted()); // without the note, later commands ask the node
 }
 
 /** A task with a health check stays `starting` until that passes. Only its node knows of a check that is in the image. */
@@ -374,7 +372,7 @@ async function explain(
   signal: AbortSignal,
 ): Promise<readonly ServiceFailure[]> {
   if (courses.length === 0) return [];
-  const listed = await managers.call(signal, ({ engine }) => engine.services.list(signal));
+  const listed = await managers.services.list(signal);
   return await forAll(courses, async ({ name, culprit, laggard, verdict, service: live, progress }) => {
     const service = listed.find((one) => one.name === name);
     if (verdict?.state === "overrun")

@@ -1,5 +1,5 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
-import { openManagers } from "../../core/observe/managers.ts";
+import { openSwarm } from "../../core/observe/open-swarm.ts";
 import type { Outcome } from "../../state/result.ts";
 import { readStack, withConfigs } from "../../swarm/stacks/live.ts";
 import { type Applying, applyStack } from "./apply.ts";
@@ -64,9 +64,7 @@ async function prepare(
   for (const message of converted.warnings) emit(context, { event: "note", message });
   const { managers, disks, before, nodesOf, live: own } = await lookup;
   const desired = await desiredStack(context, { stack, converted, live: own, managers }, signal);
-  const live = await managers.call(signal, (manager) =>
-    withConfigs(manager, { live: own, services: desired.services, stored: desired.stored }, signal),
-  );
+  const live = await withConfigs(managers, { live: own, services: desired.services, stored: desired.stored }, signal);
   return {
     managers,
     disks,
@@ -83,8 +81,8 @@ export async function findStack(
   signal: AbortSignal,
 ): Promise<Pick<Applying, "managers" | "disks" | "before"> & Pick<StackPlan, "live" | "nodesOf">> {
   requireStackName(name);
-  const managers = await openManagers(context, signal);
-  const reading = managers.call(signal, (manager) => readStack(manager, name, signal));
+  const managers = await openSwarm(context, signal);
+  const reading = readStack(managers, name, signal);
   const services = reading.then((own) => [...own.services.values()]);
   const [live, before] = await Promise.all([reading, sampler(context, managers, name)(signal, services)]);
   if (aside) await requireUnleased(context, { managers, live }, signal);

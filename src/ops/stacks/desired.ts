@@ -1,8 +1,8 @@
 import { createHmac } from "node:crypto";
 import { z } from "zod";
 import { emit, type LiveCluster } from "../../core/context.ts";
-import type { Managers } from "../../core/observe/managers.ts";
-import type { EngineCalls } from "../../swarm/api/calls.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
+import type { Requests } from "../../swarm/api/calls.ts";
 import { text } from "../../swarm/api/values.ts";
 import type { RawObject } from "../../swarm/engine.ts";
 import { isPushedReference, noRegistry } from "../../swarm/image-reference.ts";
@@ -53,7 +53,7 @@ interface Sources {
   readonly stack: StackFiles;
   readonly converted: Converted;
   readonly live: LiveStack;
-  readonly managers: Managers;
+  readonly managers: OpenSwarm;
 }
 
 const hashLength = 12;
@@ -109,7 +109,7 @@ export async function desiredStack(context: LiveCluster, sources: Sources, signa
     return reference === undefined ? await pin(spec, logins.get(nameOf(spec))) : withValue(spec, imagePath, reference);
   };
   // A request that has to queue would use up the registry's time.
-  const atOnce = await sources.managers.call(signal, async ({ calls }) => calls.parallel);
+  const atOnce = sources.managers.calls.parallel;
   const specs = await forAll(services, withImage, atOnce);
   const sent = new Set([...pushed.values()].map(({ reference }) => reference));
   for (const spec of specs) if (sent.has(imageOf(spec))) unpinned.delete(nameOf(spec));
@@ -147,20 +147,18 @@ type Distribution = z.infer<typeof distributionSchema>;
 type Ask = (image: string, login: Secret | undefined) => Promise<Distribution | undefined>;
 
 /** The call with which an engine asks an image's registry. */
-export function distributionCall(image: string, login: Secret | undefined): Parameters<EngineCalls["send"]>[0] {
+export function distributionCall(image: string, login: Secret | undefined): Parameters<Requests["send"]>[0] {
   const headers = login ? { "x-registry-auth": login.reveal() } : {};
   return { method: "GET", path: `/distribution/${encodeURI(image)}/json`, headers };
 }
 
 /** Has a manager ask an image's registry. `undefined` if that does not answer, or lacks the image. */
-function registries(context: LiveCluster, managers: Managers, signal: AbortSignal): Ask {
+function registries(context: LiveCluster, managers: OpenSwarm, signal: AbortSignal): Ask {
   return (image, login) => {
     const call = distributionCall(image, login);
-    return managers.call(signal, ({ calls }) =>
-      withDeadline({ ms: registryDeadlineMs, what: "no answer" }, context.deps.clock, signal, (inner) =>
-        calls.send(call, distributionSchema, inner),
-      ).catch(() => void signal.throwIfAborted()),
-    );
+    return withDeadline({ ms: registryDeadlineMs, what: "no answer" }, context.deps.clock, signal, (inner) =>
+      managers.withoutWaiting.calls.send(call, distributionSchema, inner),
+    ).catch(() => void signal.throwIfAborted());
   };
 }
 

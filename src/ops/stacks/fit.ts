@@ -1,5 +1,5 @@
 import { type ClusterSpec, isNodeSpec } from "../../config/types.ts";
-import type { Managers } from "../../core/observe/managers.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import { roomIn, usualSize } from "../../core/plan/address-pools.ts";
 import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
@@ -46,7 +46,7 @@ interface Setting {
 /** Compares the services that a plan writes with the cluster's nodes, firewall and addresses. */
 export async function misfitsOf(
   cluster: Setting["cluster"],
-  { plan, managers }: { readonly plan: StackPlan; readonly managers: Managers },
+  { plan, managers }: { readonly plan: StackPlan; readonly managers: OpenSwarm },
   signal: AbortSignal,
 ): Promise<readonly Misfit[]> {
   const setting = { cluster, plan, nodes: managers.observed.nodes };
@@ -54,7 +54,7 @@ export async function misfitsOf(
   const expected = cluster.swarm.addressPools[0]?.size ?? usualSize;
   if (crowdedNetworks(setting, expected).length === 0) return own;
   // A large swarm has larger subnets than its file says.
-  const { settings } = await managers.call(signal, ({ engine }) => engine.swarm.inspect(signal));
+  const { settings } = await managers.swarm.inspect(signal);
   return [...own, ...crowdedNetworks(setting, settings.subnetSize)];
 }
 

@@ -1,5 +1,5 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
-import { openManagers } from "../../core/observe/managers.ts";
+import { openSwarm } from "../../core/observe/open-swarm.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
@@ -132,8 +132,8 @@ export async function changeInPlace(
 async function check(context: LiveCluster, request: Request, signal: AbortSignal): Promise<Checked> {
   const { change } = request;
   const names = namesIn(change);
-  const managers = await openManagers(context, signal);
-  const all = await managers.call(signal, ({ calls }) => listServices(calls, {}, signal));
+  const managers = await openSwarm(context, signal);
+  const all = await listServices(managers.calls, {}, signal);
   const known = all.map(({ name }) => name);
   const services = names.map((name) => {
     const service = all.find((one) => one.name === name);
@@ -255,18 +255,18 @@ async function write(
   signal: AbortSignal,
 ): Promise<void> {
   const restartsOf = ({ spec }: LiveService): number => Number(valueAt(spec, "TaskTemplate", "ForceUpdate") ?? 0);
-  await managers.call(signal, ({ calls, engine }) =>
-    despiteConflicts(async () => {
-      const now = (await listServices(calls, { name: [service.name] }, signal)).find(({ id }) => id === service.id);
-      if (!now) return; // the wait reports that
-      // An earlier attempt may have arrived although its reply was lost.
-      const isDone =
-        change.kind === "restart"
-          ? restartsOf(now) > restartsOf(service)
-          : replicasOf(now.spec) === change.replicas[now.name];
-      if (!isDone) await engine.services.replaceSpec(now, changedSpec(now, change), signal);
-    }),
-  );
+  await despiteConflicts(async () => {
+    const now = (await listServices(managers.calls, { name: [service.name] }, signal)).find(
+      ({ id }) => id === service.id,
+    );
+    if (!now) return; // the wait reports that
+    // An earlier attempt may have arrived although its reply was lost.
+    const isDone =
+      change.kind === "restart"
+        ? restartsOf(now) > restartsOf(service)
+        : replicasOf(now.spec) === change.replicas[now.name];
+    if (!isDone) await managers.services.replaceSpec(now, changedSpec(now, change), signal);
+  });
 }
 
 /** Whoever scales a database to 0 goes on to work on its files. A node that is down never reports the end of its tasks. */

@@ -1,12 +1,13 @@
 /** A command that gives the cluster's lock up while it waits for tasks keeps its stack with a lease, which is a config of the stack. */
+
 import { z } from "zod";
 import type { LiveCluster } from "../../core/context.ts";
-import type { Managers } from "../../core/observe/managers.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import type { Held } from "../../core/run/under-lock.ts";
-import type { Session } from "../../core/sessions.ts";
 import { hasEnded, LockHeld } from "../../state/lock/folder-lock.ts";
 import type { Holder } from "../../state/store.ts";
-import type { SwarmConfig } from "../../swarm/engine.ts";
+import { despiteConflicts } from "../../swarm/conflict.ts";
+import type { ManagerApi, SwarmConfig } from "../../swarm/engine.ts";
 import type { LiveStack } from "../../swarm/stacks/live.ts";
 import { stackLabel } from "../../swarm/stacks/spec.ts";
 import { swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
@@ -36,25 +37,24 @@ type Context = Pick<LiveCluster, "deps">;
 /** Removes the leases that killed commands have left. @throws LockHeld if another command is at work on the stack. */
 export async function requireUnleased(
   context: Context,
-  { managers, live }: { readonly managers: Managers; readonly live: LiveStack },
+  { managers, live }: { readonly managers: OpenSwarm; readonly live: LiveStack },
   signal: AbortSignal,
 ): Promise<void> {
   for (const config of live.objects.filter(({ labels }) => leaseLabel in labels)) {
-    const holder = await managers.call(signal, (manager) => holderOf(context, manager, config, signal));
-    const isReleased = (inner: AbortSignal): Promise<boolean> =>
-      managers.call(inner, async (manager) => {
-        const now = await findLease(manager, config.name, inner);
-        return !(now && (await holderOf(context, manager, now, inner)));
-      });
+    const holder = await holderOf(context, managers, config, signal);
+    const isReleased = async (inner: AbortSignal): Promise<boolean> => {
+      const now = await findLease(managers, config.name, inner);
+      return !(now && (await holderOf(context, managers, now, inner)));
+    };
     if (holder) throw new LockHeld(holder, { name: `the stack ${live.name}`, isReleased });
-    await managers.call(signal, ({ engine }) => engine.configs.remove(config.id, signal));
+    await managers.configs.remove(config.id, signal);
   }
 }
 
 /** A command's `aside`, with which it keeps its stack until it ends. A command that never waits for long writes no lease. */
 export function keepingStack(
   context: Context,
-  { managers, stack, aside }: Pick<Held, "aside"> & { readonly managers: Managers; readonly stack: string },
+  { managers, stack, aside }: Pick<Held, "aside"> & { readonly managers: OpenSwarm; readonly stack: string },
   outer: AbortSignal,
 ): Pick<Held, "aside"> & AsyncDisposable {
   const { clock } = context.deps;
@@ -63,9 +63,9 @@ export function keepingStack(
   const signal = AbortSignal.any([outer, ended.signal]);
   let renewing: Promise<void> | undefined;
   const renew = (holder: Holder): Promise<void> =>
-    managers.call(signal, async (manager) => {
-      const { configs } = manager.engine;
-      const [own, beatMs] = await Promise.all([findLease(manager, name, signal), timeOf(context, manager, signal)]);
+    despiteConflicts(async () => {
+      const { configs } = managers;
+      const [own, beatMs] = await Promise.all([findLease(managers, name, signal), timeOf(context, managers, signal)]);
       const labels = { [stackLabel]: stack, [leaseLabel]: JSON.stringify(leaseSchema.parse({ ...holder, beatMs })) };
       if (own) await configs.setLabels(own, labels, signal);
       else await configs.create({ name, labels, data: Buffer.from(stack) }, signal);
@@ -81,11 +81,10 @@ export function keepingStack(
     await renew(holder);
     renewing = keepRenewing(holder).catch(() => {}); // it ends with the command
   };
-  const release = (inner: AbortSignal): Promise<void> =>
-    managers.call(inner, async (manager) => {
-      const own = await findLease(manager, name, inner);
-      if (own) await manager.engine.configs.remove(own.id, inner);
-    });
+  const release = async (inner: AbortSignal): Promise<void> => {
+    const own = await findLease(managers, name, inner);
+    if (own) await managers.configs.remove(own.id, inner);
+  };
   return {
     aside: (waiting) => aside(waiting, take),
     [Symbol.asyncDispose]: async () => {
@@ -98,14 +97,14 @@ export function keepingStack(
   };
 }
 
-async function findLease({ engine }: Session, name: string, signal: AbortSignal): Promise<SwarmConfig | undefined> {
-  return (await engine.configs.list(leaseLabel, signal)).find((one) => one.name === name);
+async function findLease(manager: ManagerApi, name: string, signal: AbortSignal): Promise<SwarmConfig | undefined> {
+  return (await manager.configs.list(leaseLabel, signal)).find((one) => one.name === name);
 }
 
 /** Who has a lease; `undefined` if it has expired, or its process has ended. */
 async function holderOf(
   context: Context,
-  manager: Session,
+  manager: ManagerApi,
   { labels }: Pick<SwarmConfig, "labels">,
   signal: AbortSignal,
 ): Promise<Lease | undefined> {
@@ -114,6 +113,6 @@ async function holderOf(
   return Math.abs((await timeOf(context, manager, signal)) - lease.beatMs) <= swarmLockExpiryMs ? lease : undefined;
 }
 
-async function timeOf({ deps }: Context, { engine }: Session, signal: AbortSignal): Promise<number> {
-  return (await engine.info(signal)).nowMs ?? deps.clock.now();
+async function timeOf({ deps }: Context, manager: ManagerApi, signal: AbortSignal): Promise<number> {
+  return (await manager.info(signal)).nowMs ?? deps.clock.now();
 }

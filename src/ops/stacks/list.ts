@@ -1,5 +1,5 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
-import { openManagers } from "../../core/observe/managers.ts";
+import { openSwarm } from "../../core/observe/open-swarm.ts";
 import { revisionLabel, revisionsAmong } from "../../swarm/stacks/revisions.ts";
 import { labelOf, stackLabel } from "../../swarm/stacks/spec.ts";
 import { unclearText } from "../../swarm/tasks/judge.ts";
@@ -10,10 +10,10 @@ import type { StackSummary } from "./types.ts";
 
 /** All stacks of the swarm, whoever deployed them. */
 export async function listStacks(context: LiveCluster, signal: AbortSignal): Promise<readonly StackSummary[]> {
-  const managers = await openManagers(context, signal);
+  const managers = await openSwarm(context, signal);
   const [{ services, verdicts }, configs] = await Promise.all([
     sampler(context, managers)(signal),
-    managers.call(signal, ({ engine }) => engine.configs.list(revisionLabel, signal)),
+    managers.configs.list(revisionLabel, signal),
   ]);
   for (const [name, { unclear }] of verdicts)
     if (unclear.length > 0) emit(context, { event: "note", message: unclearText(name) });

@@ -1,5 +1,5 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
-import type { Managers } from "../../core/observe/managers.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import { imageOf } from "../../swarm/stacks/spec.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -9,7 +9,7 @@ import type { StackPlan } from "./plan.ts";
 /** Sends a plan's images, and tells whether a node lacked any. @throws BeltError if a node that takes tasks does not get them. */
 export async function push(
   context: LiveCluster,
-  { plan, managers: { observed } }: { readonly plan: StackPlan; readonly managers: Managers },
+  { plan, managers: { observed } }: { readonly plan: StackPlan; readonly managers: OpenSwarm },
   signal: AbortSignal,
 ): Promise<boolean> {
   if (plan.desired.pushes.length === 0) return false;

@@ -1,5 +1,5 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
-import { type Managers, openManagers } from "../../core/observe/managers.ts";
+import { type OpenSwarm, openSwarm } from "../../core/observe/open-swarm.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
@@ -15,12 +15,12 @@ import { requireUnleased } from "./lease.ts";
 
 /** Removes something from the swarm, and tells whether it was there. */
 export async function removeObject(
-  managers: Managers,
+  managers: OpenSwarm,
   { kind, id }: { readonly kind: Kind | "service"; readonly id: string },
   signal: AbortSignal,
 ): Promise<boolean> {
   try {
-    await managers.call(signal, ({ calls }) => calls.delete(`/${kind}s/${encodeURIComponent(id)}`, signal));
+    await managers.calls.delete(`/${kind}s/${encodeURIComponent(id)}`, signal);
     return true;
   } catch (error) {
     if (isBeltError(error, "engine.missing")) return false;
@@ -35,7 +35,7 @@ export async function removedHaveStopped(
     managers,
     stack,
     timeoutMs = 120_000,
-  }: { readonly managers: Managers; readonly stack: string; readonly timeoutMs?: number | undefined },
+  }: { readonly managers: OpenSwarm; readonly stack: string; readonly timeoutMs?: number | undefined },
   signal: AbortSignal,
 ): Promise<boolean> {
   const filters = { label: [`${stackLabel}=${stack}`] };
@@ -46,9 +46,10 @@ export async function removedHaveStopped(
     { ms: timeoutMs, what: `the tasks of ${stack} did not stop` },
     signal,
     async () => {
-      const [services, tasks] = await managers.call(signal, ({ calls }) =>
-        Promise.all([listServices(calls, filters, signal), listTasks(calls, filters, signal)]),
-      );
+      const [services, tasks] = await Promise.all([
+        listServices(managers.calls, filters, signal),
+        listTasks(managers.calls, filters, signal),
+      ]);
       const left = tasks.filter(
         ({ serviceId, nodeId }) => ready.has(nodeId) && !services.some(({ id }) => id === serviceId),
       );
@@ -59,7 +60,7 @@ export async function removedHaveStopped(
 }
 
 /** Removes the secrets and configs that beltkit named after their content, once no revision and no service needs them. */
-export async function removeUnneeded(managers: Managers, live: LiveStack, signal: AbortSignal): Promise<void> {
+export async function removeUnneeded(managers: OpenSwarm, live: LiveStack, signal: AbortSignal): Promise<void> {
   const specs = [
     ...live.revisions.flatMap((revision) => contentOf(revision).services),
     ...[...live.services.values(), ...live.otherServices].flatMap(({ spec, previous = {} }) => [spec, previous]),
@@ -88,8 +89,8 @@ export async function removeStack(
 ): Promise<Outcome> {
   requireStackName(name);
   const results = new RunResults(context);
-  const managers = await openManagers(context, signal);
-  const live = await managers.call(signal, (manager) => readStack(manager, name, signal));
+  const managers = await openSwarm(context, signal);
+  const live = await readStack(managers, name, signal);
   await requireUnleased(context, { managers, live }, signal);
   const objects = live.objects.filter(({ labels }) => labels[stackLabel] === name);
   const [on, work] = [`stack ${name}`, `Remove ${name}`];

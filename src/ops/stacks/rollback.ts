@@ -59,7 +59,7 @@ async function prepare(
       return login ? [[nameOf(spec), login] as const] : [];
     }),
   );
-  const live = await managers.call(signal, (manager) => withConfigs(manager, { live: own, services }, signal));
+  const live = await withConfigs(managers, { live: own, services }, signal);
   const added = new Set(
     live.revisions.filter(({ by }) => by !== "").flatMap((one) => contentOf(one).services.map(nameOf)),
   );

@@ -2,10 +2,12 @@
  * Runs a migration exactly once. Its service never has two tasks in one slot: after an election, the swarm may take an older task for
  * the slot's last one, and replace it. So a run begins without any task, and each retry gets a slot of its own.
  */
+
 import type { LiveCluster } from "../../core/context.ts";
-import type { Managers } from "../../core/observe/managers.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import { listTasks, type TaskDetails } from "../../swarm/api/task-details.ts";
 import { nanosecondsPerMillisecond } from "../../swarm/api/values.ts";
+import { despiteConflicts } from "../../swarm/conflict.ts";
 import { findService, type LiveService } from "../../swarm/stacks/live.ts";
 import { isMigration, labelOf, nameOf, replicasOf, stackLabel, valueAt, withValue } from "../../swarm/stacks/spec.ts";
 import { asOneShot } from "../../swarm/tasks/migration-spec.ts";
@@ -28,12 +30,12 @@ const restartDelayNs = 5e9;
  */
 export async function runMigration(
   context: Pick<LiveCluster, "deps">,
-  managers: Managers,
+  managers: OpenSwarm,
   { spec, ...login }: ServiceWrite,
   signal: AbortSignal,
 ): Promise<void> {
   const name = nameOf(spec);
-  const last = await managers.call(signal, ({ calls }) => findService(calls, name, signal));
+  const last = await findService(managers.calls, name, signal);
   const isKept = last && isMigration(spec) && (await clear(context, managers, last, signal));
   if (last && !isKept) await removeObject(managers, { kind: "service", id: last.id }, signal);
   // This also waits for a run that an interrupted command, or the user, has removed.
@@ -41,10 +43,10 @@ export async function runMigration(
     throw new BeltError("timeout", `${name} was not started: tasks of the stack's removed services have not stopped`, {
       hint: "Deploy the stack again.",
     });
-  await managers.call(signal, async ({ calls }) => {
-    const now = await findService(calls, name, signal);
+  await despiteConflicts(async () => {
+    const now = await findService(managers.calls, name, signal);
     if (now && slotsOf(now) !== 0) return; // an earlier attempt arrived, and its reply was lost
-    await writeService(calls, now, { ...login, spec: isMigration(spec) ? asOneShot(spec) : spec }, signal);
+    await writeService(managers.calls, now, { ...login, spec: isMigration(spec) ? asOneShot(spec) : spec }, signal);
   });
 }
 
@@ -74,24 +76,24 @@ export function retryOf(service: LiveService, tasks: readonly TaskDetails[]): Re
 }
 
 /** Sets the number of a migration's slots. The tasks in those that stay are not touched. */
-export async function setSlots(managers: Managers, name: string, slots: number, signal: AbortSignal): Promise<void> {
-  await managers.call(signal, async ({ calls, engine }) => {
-    const now = await findService(calls, name, signal);
+export async function setSlots(managers: OpenSwarm, name: string, slots: number, signal: AbortSignal): Promise<void> {
+  await despiteConflicts(async () => {
+    const now = await findService(managers.calls, name, signal);
     if (!now?.oneShot || slotsOf(now) === slots) return;
-    await engine.services.replaceSpec(now, withValue(now.oneShot, ["Mode", "Replicated", "Replicas"], slots), signal);
+    await managers.services.replaceSpec(now, withValue(now.oneShot, ["Mode", "Replicated", "Replicas"], slots), signal);
   });
 }
 
 /** Tries to rid a service of its tasks. That is better than a new service, which would lack its registry login. */
 async function clear(
   { deps }: Pick<LiveCluster, "deps">,
-  managers: Managers,
+  managers: OpenSwarm,
   service: LiveService,
   signal: AbortSignal,
 ): Promise<boolean> {
   const slots = slotsOf(service);
   if (slots === undefined) return false;
-  const list = () => managers.call(signal, ({ calls }) => listTasks(calls, { service: [service.id] }, signal));
+  const list = () => listTasks(managers.calls, { service: [service.id] }, signal);
   const tasks = await list();
   // Scaling would leave a slot's older tasks behind, and those on nodes that are down.
   if (tasks.length > slots || tasks.some((task) => task.nodeId !== "" && !hasEnded(task))) return false;

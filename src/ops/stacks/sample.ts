@@ -1,7 +1,7 @@
 import type { EngineContext } from "../../core/context.ts";
 import { judgeServices } from "../../core/observe/judge-services.ts";
-import type { Managers } from "../../core/observe/managers.ts";
-import type { EngineCalls } from "../../swarm/api/calls.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
+import type { Requests } from "../../swarm/api/calls.ts";
 import { goalOf } from "../../swarm/api/goal.ts";
 import { listTasks, type TaskDetails } from "../../swarm/api/task-details.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
@@ -27,7 +27,7 @@ export interface Sample {
 /** Samples a scope, or all stacks. The nodes are those that the managers were found with, unless newer ones are given. */
 export function sampler(
   context: EngineContext,
-  managers: Managers,
+  managers: OpenSwarm,
   scope?: Scope,
   found = new Map<string, Ending>(),
 ): (
@@ -37,7 +37,7 @@ export function sampler(
 ) => Promise<Sample> {
   const { observed } = managers;
   return async (signal, known, since = { nodes: observed.nodes }) => {
-    const [services, tasks] = await managers.call(signal, ({ calls }) => read(calls, { scope, known }, signal));
+    const [services, tasks] = await read(managers.calls, { scope, known }, signal);
     const goals = services.map((service) => ({ id: service.id, name: service.name, goal: goalOf(service) }));
     const work = { ...since, services: goals, tasks, found, machines: () => observed };
     const judged = await judgeServices(context, work, signal);
@@ -58,7 +58,7 @@ export function nodesRunning(
 }
 
 async function read(
-  calls: EngineCalls,
+  calls: Requests,
   { scope, known }: { readonly scope: Scope | undefined; readonly known: Promise<readonly LiveService[]> | undefined },
   signal: AbortSignal,
 ): Promise<readonly [readonly LiveService[], readonly TaskDetails[]]> {

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { EngineCalls } from "../../swarm/api/calls.ts";
+import type { Requests } from "../../swarm/api/calls.ts";
 import type { RawObject } from "../../swarm/engine.ts";
 import type { LiveService } from "../../swarm/stacks/live.ts";
 import { labelOf, loginLabel, nameOf, withValue } from "../../swarm/stacks/spec.ts";
@@ -15,7 +15,7 @@ export interface ServiceWrite {
 
 /** Updates a service as it is `now`, or creates it. @throws BeltError `stack.failed` if the swarm refuses the spec. */
 export async function writeService(
-  calls: EngineCalls,
+  calls: Requests,
   now: LiveService | undefined,
   { spec, login, loginHash }: ServiceWrite,
   signal: AbortSignal,

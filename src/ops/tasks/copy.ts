@@ -2,7 +2,7 @@ import path from "node:path";
 import { Readable } from "node:stream";
 import { z } from "zod";
 import type { EngineContext } from "../../core/context.ts";
-import type { SwarmSession } from "../../core/observe/manager-session.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import type { EngineCalls } from "../../swarm/api/calls.ts";
 import type { StreamReply } from "../../swarm/api/http.ts";
 import { text } from "../../swarm/api/values.ts";
@@ -37,7 +37,7 @@ const { posix } = path;
 /** Copies a file or folder from a task to this host. The target changes only after all of it has arrived. */
 export async function copyFromTask(
   context: EngineContext,
-  swarm: SwarmSession,
+  swarm: OpenSwarm,
   { name, from, to }: Copy,
   signal: AbortSignal,
 ): Promise<TaskCopy> {
@@ -70,7 +70,7 @@ export async function copyFromTask(
 /** Copies a file or folder from this host into a task, where root owns it. */
 export async function copyToTask(
   context: EngineContext,
-  swarm: SwarmSession,
+  swarm: OpenSwarm,
   { name, from, to }: Copy,
   signal: AbortSignal,
 ): Promise<TaskCopy> {
@@ -120,12 +120,12 @@ const mountsSchema = z.object({
  * @throws BeltError `usage.invalid` if one of the `named` paths is such a one.
  */
 async function hiddenPaths(
-  { manager }: SwarmSession,
+  { calls }: OpenSwarm,
   task: NamedTask,
   named: readonly (string | undefined)[],
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const { Spec } = await manager.calls.get(`/tasks/${encodeURIComponent(task.id)}`, mountsSchema, signal);
+  const { Spec } = await calls.get(`/tasks/${encodeURIComponent(task.id)}`, mountsSchema, signal);
   const { Secrets, Configs, Mounts } = Spec.ContainerSpec;
   const files = (list: typeof Secrets, folder: string): readonly string[] =>
     (list ?? []).flatMap(({ File }) => (File ? posix.resolve(folder, File.Name) : []));

@@ -1,7 +1,7 @@
 import type { Readable } from "node:stream";
 import { z } from "zod";
 import type { EngineContext } from "../../core/context.ts";
-import type { SwarmSession } from "../../core/observe/manager-session.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { TerminalStreams } from "../../ssh/connection.ts";
 import { FrameSplitter } from "../../swarm/api/frames.ts";
@@ -46,7 +46,7 @@ const stateSchema = z.object({ Running: z.boolean(), ExitCode: z.number().nullis
 /** Runs a command in the one running task that a name means; resolves with its exit code. An abort ends the command. */
 export async function execInTask(
   context: EngineContext,
-  swarm: SwarmSession,
+  swarm: OpenSwarm,
   { name, ...options }: TaskExecOptions & { readonly name: string },
   signal: AbortSignal,
 ): Promise<number> {

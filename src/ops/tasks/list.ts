@@ -1,6 +1,6 @@
 import type { EngineContext } from "../../core/context.ts";
 import { judgeServices } from "../../core/observe/judge-services.ts";
-import type { SwarmSession } from "../../core/observe/manager-session.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import type { TaskPort } from "../../swarm/tasks/evidence.ts";
 import { whyDown, whyUnclear } from "../../swarm/tasks/judge.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
@@ -40,7 +40,7 @@ const mostAtOnce = 32;
 /** The tasks that the names mean, each with its reason. Only nodes that know more than the managers are asked. */
 export async function explainedTasks(
   context: EngineContext,
-  swarm: SwarmSession,
+  swarm: OpenSwarm,
   { names, all }: { readonly names: readonly string[]; readonly all: boolean },
   signal: AbortSignal,
 ): Promise<readonly Task[]> {
@@ -64,7 +64,7 @@ export async function explainedTasks(
     postMortem(context, { task, observed, lines: 0 }, signal),
   );
   signal.throwIfAborted();
-  const ports = await portsOf(swarm.manager.calls, tasks, signal);
+  const ports = await portsOf(swarm.calls, tasks, signal);
   const factsOf = new Map(unclear.map((task, index) => [task, facts[index]]));
   const explain = explainerAmong(observed.nodes);
   return tasks.map((task) => {

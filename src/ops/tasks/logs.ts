@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { LiveCluster } from "../../core/context.ts";
-import { openSwarm, type SwarmSession } from "../../core/observe/manager-session.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
+import { SwarmFollower } from "../../core/observe/open-swarm.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { EngineCalls } from "../../swarm/api/calls.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
@@ -61,7 +62,7 @@ interface Cursor {
  */
 export async function* taskLogs(
   context: LiveCluster,
-  swarm: SwarmSession,
+  swarm: OpenSwarm,
   options: TaskLogOptions & { readonly names: readonly string[] },
   outer: AbortSignal,
 ): AsyncGenerator<readonly LogLine[]> {
@@ -102,13 +103,12 @@ function hasLog({ containerId, node, desiredState }: NamedTask): boolean {
 /** Hands new tasks to the reader until nothing that was named exists. The open logs go on while no manager answers. */
 async function watchTasks(
   context: LiveCluster,
-  { swarm: first, names, reader }: { swarm: SwarmSession; names: readonly string[]; reader: LogReader },
+  { swarm, names, reader }: { swarm: OpenSwarm; names: readonly string[]; reader: LogReader },
   signal: AbortSignal,
 ): Promise<void> {
   const { clock } = context.deps;
-  const late = { ms: openMs, what: "the manager did not answer" };
-  let swarm: SwarmSession | undefined = first;
-  const list = async (session: SwarmSession, inner: AbortSignal): Promise<readonly NamedTask[] | undefined> => {
+  const follower = new SwarmFollower(context, swarm);
+  const list = async (session: OpenSwarm, inner: AbortSignal): Promise<readonly NamedTask[] | undefined> => {
     const each = (names.length === 0 ? [[]] : names.map((name) => [name])).map((some) =>
       selectTasks(session, some, inner).catch((error: unknown) => {
         // A slot or a node may get a task again; a service that is gone has left its name too.
@@ -124,30 +124,24 @@ async function watchTasks(
     const found = (await Promise.all(each)).filter((tasks) => tasks !== undefined);
     return found.length === 0 ? undefined : found.flat().filter(hasLog);
   };
-  for (let observedMs = clock.elapsed(); ; ) {
+  for (let hasFailed = false; ; ) {
     await clock.sleep(pollMs, signal);
     try {
-      if (!swarm) [swarm, observedMs] = [await openSwarm(context, signal), clock.elapsed()];
-      const session: SwarmSession = swarm;
-      const tasks = await withDeadline(late, clock, signal, (inner) => list(session, inner));
+      const tasks = await follower.read(openMs, signal, list);
       if (!tasks) return;
+      hasFailed = false;
       reader.answered("the managers");
-      // Observing asks the providers too, so it is repeated only for a node that was unknown or down.
       const isStale = ({ node, desiredState }: NamedTask) => desiredState === "running" && node?.status !== "ready";
-      const wantsLook = tasks.some(isStale) && clock.elapsed() - observedMs > retryMs;
-      if (wantsLook) swarm = undefined;
+      if (tasks.some(isStale)) follower.outdate();
       reader.read(
         tasks.filter((task) => !isStale(task)),
         false,
       );
     } catch (error) {
       signal.throwIfAborted();
-      // One manager may just have gone, or a service between two calls.
-      if (!swarm) {
-        reader.failed("the managers", error);
-        await clock.sleep(retryMs, signal);
-      }
-      swarm = undefined;
+      // The first time, the managers may be electing a leader, or a service may have gone between two calls.
+      if (hasFailed) reader.failed("the managers", error);
+      hasFailed = true;
     }
   }
 }

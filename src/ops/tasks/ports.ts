@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { EngineCalls } from "../../swarm/api/calls.ts";
+import type { Requests } from "../../swarm/api/calls.ts";
 import { publishedPorts } from "../../swarm/api/task-details.ts";
 import type { TaskPort } from "../../swarm/tasks/evidence.ts";
 import type { NamedTask } from "./select.ts";
@@ -8,7 +8,7 @@ const endpointSchema = z.object({ ID: z.string(), Endpoint: z.object({ Ports: pu
 
 /** The ports at which these tasks are reached, by task id: those of their services in the routing mesh, then their own. */
 export async function portsOf(
-  calls: EngineCalls,
+  calls: Requests,
   tasks: readonly NamedTask[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, readonly TaskPort[]>> {

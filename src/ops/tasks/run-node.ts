@@ -2,7 +2,7 @@ import type { LiveCluster } from "../../core/context.ts";
 import type { Holding } from "../../core/data/holdings.ts";
 import { dataOn, maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
 import { isSourceOf, mountsOf, type SpecMount } from "../../core/data/mounts.ts";
-import type { SwarmSession } from "../../core/observe/manager-session.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import { listTasks } from "../../swarm/api/task-details.ts";
 import type { RawObject, SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
@@ -37,7 +37,7 @@ interface Original {
  */
 export async function nodeForRun(
   context: LiveCluster,
-  swarm: SwarmSession,
+  swarm: OpenSwarm,
   original: Original,
   signal: AbortSignal,
 ): Promise<RunNode | undefined> {
@@ -48,7 +48,7 @@ export async function nodeForRun(
   );
   if (mounts.length === 0) return undefined;
   const data = visibleLine(mounts.map(({ title }) => title).join(", "));
-  const tasks = await listTasks(swarm.manager.calls, { service: [service.id] }, signal);
+  const tasks = await listTasks(swarm.calls, { service: [service.id] }, signal);
   const nodesOf = (some: typeof tasks) =>
     some.flatMap(({ nodeId }) => swarm.observed.nodes.find(({ id }) => id === nodeId) ?? []);
   const running = tasks.filter(({ state, desiredState }) => state === "running" && desiredState === "running");
@@ -85,7 +85,7 @@ export async function nodeForRun(
 /** The nodes whose disks have the data, the one with the latest task first. */
 async function nodesWithData(
   context: LiveCluster,
-  { observed }: SwarmSession,
+  { observed }: OpenSwarm,
   {
     service,
     services,

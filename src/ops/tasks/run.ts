@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { emit, type LiveCluster, reach } from "../../core/context.ts";
-import { openSwarm, type SwarmSession } from "../../core/observe/manager-session.ts";
-import type { EngineCalls } from "../../swarm/api/calls.ts";
+import { type OpenSwarm, openSwarm } from "../../core/observe/open-swarm.ts";
+import type { EngineCalls, Requests } from "../../swarm/api/calls.ts";
 import { runLabel } from "../../swarm/api/goal.ts";
 import { listTasks, type TaskDetails } from "../../swarm/api/task-details.ts";
 import type { SwarmService } from "../../swarm/engine.ts";
@@ -59,16 +59,16 @@ const containerSchema = z.object({
 /** Runs one task like those of a service, in a service of its own that is removed afterwards; resolves with the exit code. */
 export async function runTask(
   context: LiveCluster,
-  swarm: SwarmSession,
+  swarm: OpenSwarm,
   options: TaskRunOptions & { readonly service: string },
   signal: AbortSignal,
 ): Promise<number> {
-  const { engine, calls } = swarm.manager;
+  const { calls } = swarm;
   const { hostname: host, pid } = context.deps;
   const { startTimeoutMs = 300_000 } = options;
-  const services = await engine.services.list(signal);
+  const services = await swarm.services.list(signal);
   const service = services.find(({ name }) => name === options.service);
-  const specs = service && (await engine.services.specs(service.id, signal));
+  const specs = service && (await swarm.services.specs(service.id, signal));
   const names = services.map(({ name }) => name);
   if (!service || !specs) throw noSuchName(options.service, names, "service");
   const owner = { host, boot: await bootId(), pid, startTime: (await processStartTime(pid)) ?? "", startTimeoutMs };
@@ -172,7 +172,7 @@ class RunOutput {
 /** Waits until the task's command has started. @throws BeltError `task.failed`, `task.no-shell`, `timeout` */
 async function startedTask(
   { deps }: Pick<LiveCluster, "deps">,
-  { manager, observed }: SwarmSession,
+  { calls, observed }: OpenSwarm,
   { service, startTimeoutMs, hasKeeper }: { service: SwarmService; startTimeoutMs: number; hasKeeper: boolean },
   signal: AbortSignal,
 ): Promise<TaskDetails> {
@@ -180,7 +180,7 @@ async function startedTask(
   const what = (): string => `the task of ${service.name}${why && ` (${why})`} did not start`;
   const wait = { ms: startTimeoutMs, everyMs: 200, what, retryIf: (one: unknown) => isBeltError(one) && one.retryable };
   return await waitFor(deps, wait, signal, async (inner) => {
-    const [task] = await listTasks(manager.calls, { service: [service.id] }, inner);
+    const [task] = await listTasks(calls, { service: [service.id] }, inner);
     if (!task) return undefined;
     if (["running", "complete"].includes(task.state) || task.error.startsWith("task: non-zero exit")) return task;
     why = explainTask(task, { service, nodes: observed.nodes }) || task.state;
@@ -197,17 +197,15 @@ async function startedTask(
   });
 }
 
-/** Removes a run's service, through another manager if the first has gone meanwhile. A failure is a note: the run's result counts. */
-async function removeRun(context: LiveCluster, calls: EngineCalls, name: string, signal: AbortSignal): Promise<void> {
-  await removeService(calls, name, signal)
-    .catch(async () => await removeService((await openSwarm(context, signal)).manager.calls, name, signal))
-    .catch((error: unknown) => {
-      const message = `Could not remove the temporary service ${name} (${messageOf(error)}). The next belt run removes it.`;
-      emit(context, { event: "note", message });
-    });
+/** Removes a run's service. A failure is a note: the run's result counts. */
+async function removeRun(context: LiveCluster, calls: Requests, name: string, signal: AbortSignal): Promise<void> {
+  await removeService(calls, name, signal).catch((error: unknown) => {
+    const message = `Could not remove the temporary service ${name} (${messageOf(error)}). The next belt run removes it.`;
+    emit(context, { event: "note", message });
+  });
 }
 
-async function removeService(calls: EngineCalls, nameOrId: string, signal: AbortSignal): Promise<void> {
+async function removeService(calls: Requests, nameOrId: string, signal: AbortSignal): Promise<void> {
   await calls.delete(`/services/${encodeURIComponent(nameOrId)}`, signal).catch(unlessMissing);
 }
 
@@ -218,7 +216,7 @@ function unlessMissing(error: unknown): undefined {
 /** Removes the services of runs that nobody waits for any more. */
 async function clearLeftovers(
   context: Pick<LiveCluster, "deps">,
-  calls: EngineCalls,
+  calls: Requests,
   self: Owner,
   signal: AbortSignal,
 ): Promise<void> {

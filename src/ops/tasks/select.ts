@@ -1,10 +1,10 @@
 import { z } from "zod";
 import { type EngineContext, reach } from "../../core/context.ts";
-import type { SwarmSession } from "../../core/observe/manager-session.ts";
 import type { Observed } from "../../core/observe/observed.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { Machine } from "../../providers/provider.ts";
-import type { EngineCalls } from "../../swarm/api/calls.ts";
+import type { Requests } from "../../swarm/api/calls.ts";
 import { listTasks, type TaskDetails } from "../../swarm/api/task-details.ts";
 import { filtered, labels } from "../../swarm/api/values.ts";
 import type { SwarmNode, SwarmService } from "../../swarm/engine.ts";
@@ -42,13 +42,13 @@ export function hasEnded({ state }: Pick<TaskDetails, "state">): boolean {
  * @throws BeltError `usage.no-such-task`
  */
 export async function selectTasks(
-  { observed, manager }: SwarmSession,
+  swarm: OpenSwarm,
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<readonly NamedTask[]> {
-  const { calls } = manager;
+  const { calls, observed } = swarm;
   const [services, stacked, all] = await Promise.all([
-    manager.engine.services.list(signal),
+    swarm.services.list(signal),
     names.every((name) => name.includes(".")) ? [] : labelledServices(calls, stackLabel, signal),
     names.length === 0 ? listTasks(calls, {}, signal) : undefined,
   ]);
@@ -130,7 +130,7 @@ export function machineOfTask({ machine, node, nodeName }: NamedTask): Machine {
 /** The only running task that matches a name, and the session of its machine. @throws BeltError like the functions above */
 export async function enterTask(
   context: EngineContext,
-  swarm: SwarmSession,
+  swarm: OpenSwarm,
   name: string,
   signal: AbortSignal,
 ): Promise<{ readonly task: NamedTask; readonly session: Session }> {
@@ -147,7 +147,7 @@ export function containerPath({ containerId }: Pick<TaskDetails, "containerId">)
 
 /** The services that have a label, each with its value. */
 export async function labelledServices(
-  calls: EngineCalls,
+  calls: Requests,
   label: string,
   signal: AbortSignal,
 ): Promise<readonly { readonly id: string; readonly name: string; readonly value: string }[]> {

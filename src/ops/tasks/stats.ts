@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { type EngineContext, reach } from "../../core/context.ts";
-import type { SwarmSession } from "../../core/observe/manager-session.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
@@ -43,7 +43,7 @@ const mostNodesAtOnce = 64;
 /** Takes two samples of each running task, from its own node. */
 export async function taskStats(
   context: EngineContext,
-  swarm: SwarmSession,
+  swarm: OpenSwarm,
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<TaskStats> {

@@ -1,9 +1,8 @@
 import type { LiveCluster } from "../../core/context.ts";
-import { openSwarm, type SwarmSession } from "../../core/observe/manager-session.ts";
+import { type OpenSwarm, openSwarm, SwarmFollower } from "../../core/observe/open-swarm.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { listingTimeMs } from "../../swarm/tasks/listing-time.ts";
-import { withDeadline } from "../../util/async/deadline.ts";
 import { isBeltError } from "../../util/errors.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 import { explainedTasks, type Task } from "./list.ts";
@@ -22,9 +21,8 @@ interface Selection {
   readonly all: boolean;
 }
 
-/** The pause between two listings, and between two searches for a manager. */
+/** The pause between two listings. */
 const pollMs = 2000;
-const retryMs = 5000;
 
 /** How long a listing may take. It may wait for nodes twice, to explain tasks that have ended. */
 const listingMs = 30_000;
@@ -41,58 +39,37 @@ export async function* watchedTasks(
     readAt: new Date(clock.now()).toISOString(),
     staleReason: null,
   });
-  let swarm: SwarmSession | undefined = await openSwarm(context, signal);
-  let listing = current(await explainedTasks(context, swarm, selection, signal));
-  let pauseMs = pollMs;
+  const first = await openSwarm(context, signal);
+  const follower = new SwarmFollower(context, first);
+  let listing = current(await explainedTasks(context, first, selection, signal));
   for (;;) {
     yield listing;
-    await clock.sleep(pauseMs, signal);
+    await clock.sleep(pollMs, signal);
     try {
-      const session: SwarmSession = await refreshed(context, swarm, signal);
-      const late = {
-        ms: listingMs + listingTimeMs(listing.tasks.length),
-        what: `${session.manager.machine.name} did not list the tasks`,
-      };
-      listing = current(
-        await withDeadline(late, clock, signal, (inner) => remaining(context, session, selection, inner)),
-      );
-      [swarm, pauseMs] = [session, pollMs];
+      if (await follower.read(readingDeadlineMs, signal, haveNodesChanged)) follower.outdate();
+      const ms = listingMs + listingTimeMs(listing.tasks.length);
+      listing = current(await follower.read(ms, signal, (swarm, inner) => remaining(context, swarm, selection, inner)));
     } catch (error) {
       signal.throwIfAborted();
       if (!isBeltError(error)) throw error;
       listing = { ...listing, staleReason: error.message };
-      pauseMs = swarm ? 0 : retryMs; // after one manager has failed, another may answer at once
-      swarm = undefined;
     }
   }
 }
 
-/** The same session while its manager answers and the nodes are as observed: observing asks the providers too, which limit requests. */
-async function refreshed(
-  context: LiveCluster,
-  swarm: SwarmSession | undefined,
-  signal: AbortSignal,
-): Promise<SwarmSession> {
-  if (!swarm) return await openSwarm(context, signal);
-  const { engine, machine } = swarm.manager;
-  const late = {
-    ms: readingDeadlineMs,
-    what: `${machine.name} did not answer`,
-    patienceMs: () => context.sessions.patienceMs([machine]),
-  };
-  const nodes = await withDeadline(late, context.deps.clock, signal, (inner) => engine.nodes.list(inner));
+async function haveNodesChanged({ nodes, observed }: OpenSwarm, signal: AbortSignal): Promise<boolean> {
   const summary = (some: readonly SwarmNode[]): string =>
     some
       .map(({ id, version, status }) => `${id} ${version} ${status}`)
       .sort()
       .join();
-  return summary(nodes) === summary(swarm.observed.nodes) ? swarm : await openSwarm(context, signal);
+  return summary(await nodes.list(signal)) !== summary(observed.nodes);
 }
 
 /** The tasks of those names that still mean something. A service that was removed may be deployed again. */
 async function remaining(
   context: LiveCluster,
-  swarm: SwarmSession,
+  swarm: OpenSwarm,
   { names, all }: Selection,
   signal: AbortSignal,
 ): Promise<readonly Task[]> {

@@ -1,7 +1,7 @@
 /** Stops the services of volumes, and starts them where the volumes are. */
 import { emit, type LiveCluster } from "../../core/context.ts";
 import { readEvidence } from "../../core/observe/judge-services.ts";
-import type { Managers } from "../../core/observe/managers.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import type { RawObject, ServiceSpecs, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { haltedSpec, haltOf, namesNode, pinnedSpec, resumedSpec } from "../../swarm/tasks/data-spec.ts";
@@ -61,10 +61,10 @@ export function whyMisfit(
 /** Services that are stopped and started together, by their names. One that was removed meanwhile is left out. */
 export class ServiceGroup {
   readonly #context: LiveCluster;
-  readonly #managers: Managers;
+  readonly #managers: OpenSwarm;
   readonly #names: readonly string[];
 
-  constructor(context: LiveCluster, managers: Managers, names: readonly string[]) {
+  constructor(context: LiveCluster, managers: OpenSwarm, names: readonly string[]) {
     [this.#context, this.#managers, this.#names] = [context, managers, names];
   }
 
@@ -74,7 +74,7 @@ export class ServiceGroup {
     { volumes, command }: { readonly volumes: readonly string[]; readonly command: string },
     signal: AbortSignal,
   ): Promise<void> {
-    const tasks = await this.#managers.call(signal, ({ engine }) => engine.tasks.list(host.node?.id, signal));
+    const tasks = await this.#managers.tasks.list(host.node?.id, signal);
     await this.change((spec) => haltedSpec(spec, { command, node: host.node?.hostname ?? host.name }), signal);
     const running = () =>
       host
@@ -91,9 +91,11 @@ export class ServiceGroup {
       await host.read(inner);
       if (running().length > 0) return false;
       // A task that was about to start has no container yet.
-      const [services, left] = await this.#managers.call(inner, ({ engine }) =>
-        Promise.all([engine.services.list(inner), engine.tasks.list(undefined, inner), host.read(inner)]),
-      );
+      const [services, left] = await Promise.all([
+        this.#managers.services.list(inner),
+        this.#managers.tasks.list(undefined, inner),
+        host.read(inner),
+      ]);
       const ids = services.flatMap(({ id, name }) => (this.#names.includes(name) ? id : []));
       return running().length === 0 && !left.some(({ serviceId, isEnding }) => ids.includes(serviceId) && !isEnding);
     });
@@ -122,7 +124,7 @@ export class ServiceGroup {
       { ms: timeoutMs + steadyMs, everyMs: 250, what: () => lacking },
       signal,
       async () => {
-        all = judgeAll(await this.#managers.call(signal, ({ engine }) => readEvidence(engine, signal)));
+        all = judgeAll(await readEvidence(this.#managers, signal));
         const own = all.filter(({ service }) => expected.includes(service.name));
         if (own.length === 0) return deps.clock.elapsed();
         earlier ??= new Set(own.flatMap(({ failures }) => failures.map(({ id }) => id)));
@@ -154,18 +156,17 @@ export class ServiceGroup {
 
   async #write(next: (now: ServiceSpecs) => RawObject | undefined, signal: AbortSignal): Promise<void> {
     if (this.#names.length === 0) return;
-    await this.#managers.call(signal, async ({ engine: manager }) => {
-      const services = (await manager.services.list(signal)).filter(({ name }) => this.#names.includes(name));
-      const skipped = new Set(services.map(({ name }) => name));
-      const noting = (now: ServiceSpecs): RawObject | undefined => {
-        skipped.delete(now.name);
-        return next(now);
-      };
-      await rewriteAll(this.#context, { manager, services }, noting, signal);
-      if (skipped.size > 0)
-        throw new BeltError("guard.changed", `${[...skipped].join(", ")} was just updated by someone else`, {
-          hint: "Run the same command again.",
-        });
-    });
+    const manager = this.#managers;
+    const services = (await manager.services.list(signal)).filter(({ name }) => this.#names.includes(name));
+    const skipped = new Set(services.map(({ name }) => name));
+    const noting = (now: ServiceSpecs): RawObject | undefined => {
+      skipped.delete(now.name);
+      return next(now);
+    };
+    await rewriteAll(this.#context, { manager, services }, noting, signal);
+    if (skipped.size > 0)
+      throw new BeltError("guard.changed", `${[...skipped].join(", ")} was just updated by someone else`, {
+        hint: "Run the same command again.",
+      });
   }
 }

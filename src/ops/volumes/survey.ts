@@ -2,7 +2,7 @@ import type { LiveCluster } from "../../core/context.ts";
 import { maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
 import { isSourceOf, mountsOf, type SpecMount } from "../../core/data/mounts.ts";
 import { readEvidence } from "../../core/observe/judge-services.ts";
-import { type Managers, openManagers } from "../../core/observe/managers.ts";
+import { type OpenSwarm, openSwarm } from "../../core/observe/open-swarm.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { isPresent, type PresentView, pickViews } from "../../core/plan/pick.ts";
 import type { RawObject } from "../../swarm/engine.ts";
@@ -35,7 +35,7 @@ export interface Silent {
 
 /** The swarm's services and the machines' volumes at one moment. */
 export interface Survey {
-  readonly managers: Managers;
+  readonly managers: OpenSwarm;
   readonly services: readonly Mounter[];
   readonly record: VolumeRecord;
   readonly hosts: readonly VolumeHost[];
@@ -44,7 +44,7 @@ export interface Survey {
 
 /** Asks a manager and all machines that have an engine. @throws BeltError `swarm.no-leader` */
 export async function survey(context: LiveCluster, signal: AbortSignal): Promise<Survey> {
-  const managers = await openManagers(context, signal);
+  const managers = await openSwarm(context, signal);
   const { bootstrapped } = context.journal.state;
   const views = managers.observed.machines.filter(isPresent).filter(({ name, node }) => node || bootstrapped.has(name));
   const open = (view: PresentView): Promise<VolumeHost> => {
@@ -58,9 +58,11 @@ export async function survey(context: LiveCluster, signal: AbortSignal): Promise
   };
   const [answers, [work, specs, record]] = await Promise.all([
     mapBounded(views, maxQueriesAtOnce, open),
-    managers.call(signal, ({ engine, calls }) =>
-      Promise.all([readEvidence(engine, signal), listServices(calls, {}, signal), readVolumeRecord(engine, signal)]),
-    ),
+    Promise.all([
+      readEvidence(managers, signal),
+      listServices(managers.calls, {}, signal),
+      readVolumeRecord(managers, signal),
+    ]),
   ]);
   signal.throwIfAborted();
   const specOf = new Map(specs.map(({ id, spec }) => [id, spec]));

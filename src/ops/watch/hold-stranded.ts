@@ -1,7 +1,7 @@
 import { type ClusterSpec, isNodeSpec, type NodeSpec } from "../../config/types.ts";
 import type { LiveCluster } from "../../core/context.ts";
 import { nodeToBe, strandedIn, strandedText } from "../../core/data/homes.ts";
-import type { Engine } from "../../swarm/engine.ts";
+import type { ManagerApi } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { holdOf } from "../../swarm/tasks/holds.ts";
 import { fits, type PlacementNode } from "../../swarm/tasks/placement.ts";
@@ -9,7 +9,7 @@ import { BeltError } from "../../util/errors.ts";
 import { holdServices } from "../drain/held-services.ts";
 
 interface Arrival {
-  readonly manager: Engine;
+  readonly manager: ManagerApi;
   readonly coming: NodeSpec;
   /** The host name of a machine that is about to join. */
   readonly hostname?: string;

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { ClusterContext } from "../../core/context.ts";
 import { type Ledger, ledgerSchema, type Queued, type SharedRecord, updateRecord } from "../../core/shared/record.ts";
-import type { Engine } from "../../swarm/engine.ts";
+import type { ManagerApi } from "../../swarm/engine.ts";
 import { Mutex } from "../../util/async/concurrency.ts";
 import { messageOf } from "../../util/errors.ts";
 import { readTextIfThere, writeFileAtomic } from "../../util/fs/files.ts";
@@ -14,7 +14,7 @@ type AlertContext = Pick<ClusterContext, "deps" | "folder" | "spec">;
 
 /** The watchers' record, and a manager that has it. */
 export interface Shared {
-  readonly manager: Engine;
+  readonly manager: ManagerApi;
   readonly record: SharedRecord;
 }
 
@@ -54,7 +54,7 @@ export class Outbox {
   /** Changes the record, and queues the news of that change with it. */
   async note(
     context: AlertContext,
-    manager: Engine,
+    manager: ManagerApi,
     change: (record: SharedRecord) => Partial<SharedRecord> & { readonly news?: readonly News[] },
     signal: AbortSignal,
   ): Promise<SharedRecord> {

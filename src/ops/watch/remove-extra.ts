@@ -3,7 +3,7 @@ import type { ClusterContext } from "../../core/context.ts";
 import { cautious } from "../../core/run/overrides.ts";
 import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
-import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import type { ManagerApi, SwarmNode } from "../../swarm/engine.ts";
 import { bringBackOn } from "../drain/bring-back.ts";
 import { untilIdle } from "../drain/drain.ts";
 import { activated, drainedForNow, emptyNodes } from "../drain/empty.ts";
@@ -13,7 +13,7 @@ import { holdStranded } from "./hold-stranded.ts";
 import { type Workload, waitingFor } from "./scale.ts";
 
 interface Extra {
-  readonly manager: Engine;
+  readonly manager: ManagerApi;
   readonly desired: NodeSpec;
   readonly machine: Machine;
   readonly node: SwarmNode;

@@ -46,7 +46,7 @@ export async function makeRepair(context: ClusterContext, repairing: Repairing, 
   const { repair, observed, workload, record, results } = repairing;
   const { action, desired, machine, node } = repair;
   const { name } = desired;
-  const manager = observed.leader.engine;
+  const manager = observed.leader.managers;
   if (["start", "restart", "restart-engine"].includes(action) && machine) {
     await holdStranded(context, { manager, coming: desired }, signal);
     return await restart(context, machine, repairing, signal);
@@ -113,7 +113,7 @@ async function restart(
     tries: { ...tries, [machine.name]: { restarts: 1, creates: 0, ...tries[machine.name], restarted: machine.id } },
   });
   await trafficOf(context)?.takeOut({ of: [machine], reason: "restart", force: true }, signal);
-  if (isWhole) await updateRecord(observed.leader.engine, noted, signal);
+  if (isWhole) await updateRecord(observed.leader.managers, noted, signal);
   await results.phase(machine.name, "power", async () => {
     if (power && isWhole) return await applyPower(context, "restart", { machine }, signal);
     return await restartEngineOn(context, machine, signal);
@@ -127,7 +127,7 @@ async function requireReplaceable(context: ClusterContext, { repair, observed }:
     machine,
     node,
   } = repair;
-  if (machine && node) await requireSameVolumes(context, { machine, node, manager: observed.leader.engine }, signal);
+  if (machine && node) await requireSameVolumes(context, { machine, node, manager: observed.leader.managers }, signal);
   const targets = observed.machines.filter((view) => view.name === name);
   const keeping = {
     ...context,

@@ -6,7 +6,7 @@ import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import { underLock } from "../../core/run/under-lock.ts";
 import { readRecord, type SharedRecord } from "../../core/shared/record.ts";
-import type { Engine } from "../../swarm/engine.ts";
+import type { ManagerApi } from "../../swarm/engine.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { begun, type Conclusion, concluded, conclusionText } from "./attempts.ts";
@@ -20,7 +20,7 @@ import type { Workload } from "./scale.ts";
 /** What a round hands over with the repairs that are due. */
 export interface Turn {
   readonly context: ClusterContext;
-  readonly manager: Engine;
+  readonly manager: ManagerApi;
   readonly faultsOf: (name: string) => readonly Finding[];
   /** Decides anew, on what is seen under the lock. */
   readonly decideAgain: (observed: ObservedSwarm, record: SharedRecord, signal: AbortSignal) => Promise<Again>;
@@ -75,7 +75,7 @@ export class Repairer {
       underLock(turn.context, command, async ({ context, signal }) => {
         const results = new RunResults(context);
         const observed = await observeSwarm(context, signal);
-        manager = observed.leader.engine;
+        manager = observed.leader.managers;
         await context.lock.assertHeld();
         const { due, workload, spec } = await turn.decideAgain(observed, await readRecord(manager, signal), signal);
         const repair = due.find((one) => keyOf(one) === keyOf(decided));

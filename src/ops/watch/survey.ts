@@ -1,7 +1,7 @@
 import type { ClusterContext } from "../../core/context.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import type { Machine } from "../../providers/provider.ts";
-import type { Engine } from "../../swarm/engine.ts";
+import type { ManagerApi } from "../../swarm/engine.ts";
 import { mapBounded, once } from "../../util/async/concurrency.ts";
 import type { Condition } from "../doctor/condition.ts";
 import type { HealthReading } from "../doctor/health.ts";
@@ -45,7 +45,12 @@ export class Survey {
       manager,
       mayWrite,
       isBusy,
-    }: { readonly observed: Observed; readonly manager: Engine; readonly mayWrite: boolean; readonly isBusy: boolean },
+    }: {
+      readonly observed: Observed;
+      readonly manager: ManagerApi;
+      readonly mayWrite: boolean;
+      readonly isBusy: boolean;
+    },
     signal: AbortSignal,
   ): Promise<void> {
     const { spec, deps, sessions } = context;
@@ -98,13 +103,13 @@ export class Survey {
     this.#askedMs.delete("health");
   }
 
-  async readWorkload({ services, tasks }: Engine, signal: AbortSignal): Promise<void> {
+  async readWorkload({ services, tasks }: ManagerApi, signal: AbortSignal): Promise<void> {
     const [all, history] = await Promise.all([services.list(signal), tasks.history(signal)]);
     this.workload = { services: all, history };
   }
 
   /** The list of tasks is long, so it is not read while the services are as they were and run all their tasks. */
-  async #followServices(manager: Engine, signal: AbortSignal): Promise<void> {
+  async #followServices(manager: ManagerApi, signal: AbortSignal): Promise<void> {
     const services = await manager.services.list(signal);
     const mark = (all: Workload["services"]) => all.map(({ id, version, running }) => [id, version, running]).join();
     const isFull = services.every(({ running, desired }) => running === desired);

@@ -160,7 +160,7 @@ function dueRelease(context: ClusterContext, { observed, services }: Keeping): C
   );
   if (back.length === 0) return undefined;
   const work: Work = async ({ signal }) => {
-    await releaseReturned(context, (await observeSwarm(context, signal)).leader.engine, signal);
+    await releaseReturned(context, (await observeSwarm(context, signal)).leader.managers, signal);
     return conclude(context, new RunResults(context), [], "belt up");
   };
   const what = `restore the original placement of ${back.map(({ name }) => name).join(", ")} (pinned to the nodes with their data)`;

@@ -1,7 +1,7 @@
 import type { ClusterContext } from "../../core/context.ts";
 import { underLock } from "../../core/run/under-lock.ts";
 import { LockHeld } from "../../state/lock/folder-lock.ts";
-import type { Engine, SwarmService } from "../../swarm/engine.ts";
+import type { ManagerApi, SwarmService } from "../../swarm/engine.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import { backupCommand, readVolumeRecord, type VolumeRecord } from "../volumes/record.ts";
 import type { Reporter } from "./reports.ts";
@@ -38,7 +38,7 @@ export class VolumeBackups implements AsyncDisposable {
   }
 
   /** Reads what has been backed up, for a cluster that backs up volumes. */
-  async read({ spec, deps }: ClusterContext, manager: Engine, signal: AbortSignal): Promise<void> {
+  async read({ spec, deps }: ClusterContext, manager: ManagerApi, signal: AbortSignal): Promise<void> {
     const { volumes } = spec.backup ?? {};
     // Healing does not wait for this record. The check of the backups' age reports one that cannot be read.
     this.#record = volumes && (await readVolumeRecord(manager, signal).catch(() => this.#record));

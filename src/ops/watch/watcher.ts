@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { type ClusterContext, providerNames } from "../../core/context.ts";
+import { managersVia } from "../../core/observe/managers.ts";
 import { observedFrom } from "../../core/observe/observe.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import { querySwarm, readingDeadlineMs, type SwarmAnswer } from "../../core/observe/query-swarm.ts";
@@ -10,7 +11,7 @@ import { learnHostKeys } from "../../core/shared/host-keys.ts";
 import { watcherIdOf } from "../../core/shared/older-watchers.ts";
 import { heartbeatMs, livingWatchers, readRecord, type SharedRecord, updateRecord } from "../../core/shared/record.ts";
 import { type Revision, readRevision } from "../../core/shared/revision.ts";
-import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import type { ManagerApi, SwarmNode } from "../../swarm/engine.ts";
 import { requireKnownLabels } from "../../swarm/format.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { lockIn, swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
@@ -75,7 +76,7 @@ const suspendedMs = 60_000;
 
 /** What one round has seen. */
 interface Round {
-  readonly manager: Engine;
+  readonly manager: ManagerApi;
   readonly observed: Observed;
   readonly record: SharedRecord;
   /** The manager's time, in milliseconds since the epoch. */
@@ -250,7 +251,7 @@ export class Watcher implements AsyncDisposable {
     const { nodes, by, swarm, nowMs = clock.now() } = answer;
     this.#outageDiagnosis.atMs = Number.NEGATIVE_INFINITY;
     requireKnownLabels(swarm);
-    const manager = by.engine;
+    const manager = managersVia(context, { ...answer, among: list.machines }).withoutWaiting;
     const record = await readRecord(manager, signal);
     if (!record.revision)
       return void this.#reporter.state("waits", [
@@ -296,7 +297,7 @@ export class Watcher implements AsyncDisposable {
     return { manager, observed, record, nowMs, busy };
   }
 
-  async #open(manager: Engine, digest: string, signal: AbortSignal): Promise<ClusterContext> {
+  async #open(manager: ManagerApi, digest: string, signal: AbortSignal): Promise<ClusterContext> {
     try {
       return await this.#options.open(await readRevision(this.#own, manager, digest, signal));
     } catch (error) {
@@ -478,7 +479,7 @@ export class Watcher implements AsyncDisposable {
 
   async #repair(decided: Repair, turn: Omit<Turn, "decideAgain">, outer: AbortSignal): Promise<void> {
     const decideAgain: Turn["decideAgain"] = async (seen, record, signal) => {
-      const manager = seen.leader.engine;
+      const manager = seen.leader.managers;
       await this.#survey.readWorkload(manager, signal);
       const { workload } = this.#survey;
       const { machine, node } = seen.machines.find(({ name }) => name === decided.desired.name) ?? {};

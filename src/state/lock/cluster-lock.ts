@@ -1,7 +1,6 @@
 import { despiteConflicts } from "../../swarm/conflict.ts";
-import type { Engine, SwarmObject } from "../../swarm/engine.ts";
+import type { ManagerApi, SwarmObject } from "../../swarm/engine.ts";
 import { requireKnownLabels } from "../../swarm/format.ts";
-import { throughElection } from "../../swarm/managers.ts";
 import {
   clearSwarmLock,
   lockIn,
@@ -45,7 +44,7 @@ export class HeldLock {
   }
 
   /** See {@link ClusterLock.meet}. */
-  async meet(manager: Engine, signal: AbortSignal, swarm?: SwarmObject): Promise<void> {
+  async meet(manager: ManagerApi, signal: AbortSignal, swarm?: SwarmObject): Promise<void> {
     await this.#lock?.meet(manager, signal, swarm);
   }
 
@@ -94,8 +93,9 @@ export class ClusterLock implements Lock {
   readonly #ended = new AbortController();
   readonly #loss = new AbortController();
   readonly #own: Omit<SwarmHolder, "beatMs">;
-  /** Known managers of the swarm, the most recent one last. Some may have been demoted since. */
-  readonly #managers = new Map<string, Engine>();
+  /** The names of the managers that were met. Some may have been demoted since. */
+  readonly #managers = new Set<string>();
+  #client: ManagerApi | undefined;
   #isStrict: boolean;
   #isFenced = false;
   /** Whether this command has started the swarm, perhaps from a state with somebody's lease in it. */
@@ -128,21 +128,20 @@ export class ClusterLock implements Lock {
    * @param swarm what the manager has just reported of the swarm; it is asked otherwise.
    * @throws BeltError `guard.lock` if a command in another folder or on another host is changing the cluster.
    */
-  async meet(manager: Engine, signal: AbortSignal, swarm?: SwarmObject): Promise<void> {
+  async meet(manager: ManagerApi, signal: AbortSignal, swarm?: SwarmObject): Promise<void> {
     if (this.#ended.signal.aborted) return;
     const isFirst = this.#managers.size === 0;
-    this.#managers.delete(manager.name);
-    this.#managers.set(manager.name, manager);
+    this.#managers.add(manager.name);
+    this.#client = manager;
     if (!isFirst) return;
-    const free = await throughElection(this.#requester.clock, signal, async () =>
-      this.#requireFree(manager, swarm ? lockIn(swarm) : await readSwarmLock(manager, signal), signal),
-    );
+    const free = await this.#requireFree(manager, swarm ? lockIn(swarm) : await readSwarmLock(manager, signal), signal);
     this.#seenVersion = free.swarm.version;
   }
 
   /** Forgets the swarm, which is about to be removed or switched off: there is nothing to release in it. */
   leaveSwarm(): void {
     this.#managers.clear();
+    this.#client = undefined;
     this.#renewed = undefined;
   }
 
@@ -175,8 +174,8 @@ export class ClusterLock implements Lock {
 
   /** Who has asked in the swarm to pause this command's rollout, if anyone. */
   async pausedBy(signal: AbortSignal): Promise<string | undefined> {
-    if (this.#managers.size === 0) return undefined;
-    const { holder } = await this.#byAny((manager) => readSwarmLock(manager, signal));
+    if (!this.#client) return undefined;
+    const { holder } = await readSwarmLock(this.#client, signal);
     return holder?.owner === this.#own.owner ? holder.pause : undefined;
   }
 
@@ -193,7 +192,7 @@ export class ClusterLock implements Lock {
     if (this.#renewed) {
       const { owner } = this.#own;
       const deadline = { ms: releaseMs, what: "the lock in the swarm was not released" };
-      const release = (inner: AbortSignal) => this.#byAny((manager) => clearSwarmLock(manager, owner, inner));
+      const release = (inner: AbortSignal) => clearSwarmLock(this.#writer, owner, inner);
       await withDeadline(deadline, this.#requester.clock, new AbortController().signal, release).catch(() =>
         unreleased.add(owner),
       );
@@ -261,7 +260,7 @@ export class ClusterLock implements Lock {
 
   async #write(signal: AbortSignal): Promise<void> {
     const { clock } = this.#requester;
-    const write = async (manager: Engine): Promise<void> => {
+    const write = async (manager: ManagerApi): Promise<void> => {
       const seen = await readSwarmLock(manager, signal);
       const isOwn = seen.holder?.owner === this.#own.owner;
       // If the own lease is gone, someone else may have held the lock in between.
@@ -275,7 +274,7 @@ export class ClusterLock implements Lock {
       await writeSwarmLock(manager, swarm, { ...this.#own, beatMs: began.nowMs, fence, pause }, signal);
       this.#renewed = began;
     };
-    await this.#byAny((manager) => despiteConflicts(() => write(manager))).catch((error: unknown) => {
+    await despiteConflicts(() => write(this.#writer)).catch((error: unknown) => {
       if (isBeltError(error, "guard.lock", "state.newer")) this.#loss.abort(error);
       throw error;
     });
@@ -295,7 +294,7 @@ export class ClusterLock implements Lock {
    *
    * @throws BeltError `guard.lock`, naming the holder; `state.newer`.
    */
-  async #requireFree(manager: Engine, seen: SwarmLockState, signal: AbortSignal): Promise<SwarmLockState> {
+  async #requireFree(manager: ManagerApi, seen: SwarmLockState, signal: AbortSignal): Promise<SwarmLockState> {
     requireKnownLabels(seen.swarm);
     if (!seen.holder || seen.holder.owner === this.#own.owner || isSame(seen.holder, this.#expired)) return seen;
     // Nobody could renew a lease in the state that this command has started the swarm from.
@@ -318,18 +317,10 @@ export class ClusterLock implements Lock {
     return changed ?? state;
   }
 
-  /** Asks the managers one at a time, the most recent one first: older ones may no longer be managers. */
-  async #byAny<T>(query: (manager: Engine) => Promise<T>): Promise<T> {
-    let last: unknown;
-    for (const manager of [...this.#managers.values()].reverse()) {
-      try {
-        return await query(manager);
-      } catch (error) {
-        if (isBeltError(error, "engine.conflict", "guard.lock", "state.newer")) throw error;
-        last = error;
-      }
-    }
-    throw last;
+  /** A lease has its own deadlines, so its writes do not wait for an election. */
+  get #writer(): ManagerApi {
+    if (!this.#client) throw new BeltError("swarm.no-leader", "no manager is known");
+    return this.#client.withoutWaiting ?? this.#client;
   }
 
   /** Ends the whole command, also what works on other machines meanwhile. Returns the first reason for that. */

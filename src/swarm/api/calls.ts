@@ -302,3 +302,6 @@ function engineOf(ping: HttpReply): string {
   const version = typeof server === "string" ? /Docker\/(\S+)/.exec(server)?.[1] : undefined;
   return version === undefined ? "an engine" : `Docker Engine ${version}`;
 }
+
+/** The calls whose reply is read as a whole. */
+export type Requests = Pick<EngineCalls, "delete" | "get" | "getExactly" | "list" | "parallel" | "post" | "send">;

@@ -1,4 +1,4 @@
-import { BeltError, type ErrorCode } from "../../util/errors.ts";
+import { BeltError, type ErrorCode, isBeltError } from "../../util/errors.ts";
 import { expiredPattern } from "../join/membership.ts";
 import { leavingHint } from "../join/trouble.ts";
 
@@ -38,6 +38,18 @@ export function refusal(answer: EngineAnswer): BeltError {
     hint:
       known?.hint(machine) ?? `The engine's log may say more: belt ssh ${machine} --sudo -- journalctl -u docker -n 50`,
   });
+}
+
+const notManager = /not a swarm manager/i;
+
+/** Whether an engine refused a call because it does not manage a swarm. */
+export function isNotManager(error: unknown): boolean {
+  return isBeltError(error, "swarm.not-in") || (isBeltError(error, "engine.refused") && notManager.test(error.message));
+}
+
+/** Whether an engine refused to create an object because one has that name. */
+export function isNameTaken(error: unknown): error is BeltError {
+  return isBeltError(error) && /already exists|name conflicts/.test(error.message);
 }
 
 function casesOf(call: string): readonly Known[] {
@@ -129,7 +141,7 @@ const cases: readonly Known[] = [
     hint: () => "The machine left the swarm by itself, or never joined; belt status shows the nodes.",
   },
   {
-    pattern: /not a swarm manager/i,
+    pattern: notManager,
     code: "engine.refused",
     hint: () => "Only a manager can do this; belt status shows which machines are managers.",
   },

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { EngineCalls } from "./calls.ts";
+import type { Requests } from "./calls.ts";
 import { updateSwarm } from "./swarm.ts";
 import { tlsInfo } from "./values.ts";
 
@@ -13,7 +13,7 @@ export interface ExternalCa {
 
 /** Lets the swarm begin to move to a new root: that of an external CA, or else one that it creates. A move that is under way is given up. */
 export async function beginRootRotation(
-  calls: EngineCalls,
+  calls: Requests,
   external: ExternalCa | undefined,
   signal: AbortSignal,
 ): Promise<void> {
@@ -31,12 +31,12 @@ export async function beginRootRotation(
 }
 
 /** Removes the external CAs from a swarm that has its own root again. */
-export async function forgetExternalCas(calls: EngineCalls, signal: AbortSignal): Promise<void> {
+export async function forgetExternalCas(calls: Requests, signal: AbortSignal): Promise<void> {
   await changeCa(calls, () => ({ ExternalCAs: [] }), signal);
 }
 
 function changeCa(
-  calls: EngineCalls,
+  calls: Requests,
   change: (config: Readonly<Record<string, unknown>>) => object,
   signal: AbortSignal,
 ): Promise<void> {
@@ -55,7 +55,7 @@ const nodeSchema = z.object({ ID: z.string(), Description: z.object({ TLSInfo: t
  * the ids of the nodes that have yet to take the current one of these steps.
  */
 export async function rootProgress(
-  calls: EngineCalls,
+  calls: Requests,
   signal: AbortSignal,
 ): Promise<{ readonly isOver: boolean; readonly lagging: readonly string[] }> {
   const [{ RootRotationInProgress, TLSInfo }, nodes] = await Promise.all([

@@ -5,7 +5,7 @@ import { Secret } from "../../util/secret.ts";
 import { despiteConflicts } from "../conflict.ts";
 import type { EngineSwarm, InitRequest, JoinRequest, LiveChange, ManagerAddresses, SwarmObject } from "../engine.ts";
 import { defaultDataPathPort } from "../ports.ts";
-import type { EngineCalls } from "./calls.ts";
+import type { EngineCalls, Requests } from "./calls.ts";
 import { labels, tlsInfo } from "./values.ts";
 
 /** The swarm as a whole, and this engine's membership in it. */
@@ -60,7 +60,7 @@ export function swarmOf(calls: EngineCalls): EngineSwarm {
 
 /** Changes the swarm's spec. The lock in the swarm is renewed there at any time, which counts as a change, too. */
 export async function updateSwarm(
-  calls: EngineCalls,
+  calls: Requests,
   query: string,
   change: (spec: Readonly<Record<string, unknown>>) => object,
   signal: AbortSignal,

@@ -1,14 +1,14 @@
 import { z } from "zod";
 import type { TaskDetails, TaskPort } from "../tasks/evidence.ts";
 import { asJobTask, jobLabels } from "../tasks/migration-spec.ts";
-import type { EngineCalls } from "./calls.ts";
+import type { Requests } from "./calls.ts";
 import { filtered, text } from "./values.ts";
 
 export type { TaskDetails };
 
 /** The tasks that a manager remembers, oldest first. The filters are those of `GET /tasks`, such as `service` and `label`. */
 export async function listTasks(
-  calls: EngineCalls,
+  calls: Requests,
   filters: Readonly<Record<string, readonly string[]>>,
   signal: AbortSignal,
 ): Promise<readonly TaskDetails[]> {

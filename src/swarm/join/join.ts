@@ -1,9 +1,8 @@
 import { poll, type Waiter } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
-import type { Secret } from "../../util/secret.ts";
-import type { Engine, JoinRequest, LocalSwarm, SwarmNode } from "../engine.ts";
+import type { Engine, JoinRequest, LocalSwarm, ManagerApi, SwarmNode } from "../engine.ts";
 import { machineOf } from "../identity.ts";
-import { isTransient, queryManagers, throughElection } from "../managers.ts";
+import { isTransient } from "../managers.ts";
 import { isMember } from "../members.ts";
 import { type Membership, membershipOf } from "./membership.ts";
 import { foreign, halfJoined } from "./trouble.ts";
@@ -11,8 +10,7 @@ import { foreign, halfJoined } from "./trouble.ts";
 export interface SwarmJoin extends Waiter {
   /** The machine that joins. */
   readonly engine: Engine;
-  /** Managers of the swarm to ask for the token and the list of nodes, the most promising first. */
-  readonly managers: readonly Engine[];
+  readonly managers: ManagerApi;
   readonly role: "manager" | "worker";
   /** `managers` contains the addresses to join at; an engine tries only the first, so each of them is put first in turn. */
   readonly request: Omit<JoinRequest, "token">;
@@ -74,7 +72,7 @@ async function currentMembership(
 ): Promise<{ readonly found: Membership; readonly node?: SwarmNode | undefined }> {
   const swarm = join.local ?? (await join.engine.info(signal)).swarm;
   if (swarm.state === "inactive") return { found: { kind: "none" } }; // the usual case; no need to ask the managers
-  const node = await throughElection(join.clock, signal, () => nodeOf(join, swarm.nodeId, signal));
+  const node = await nodeOf(join, swarm.nodeId, signal);
   const nodes = node ? [node] : [];
   const found = membershipOf(swarm, { swarmId: join.swarmId, nodes, managers: join.request.managers });
   return { found, node };
@@ -93,7 +91,7 @@ async function finish(
 }
 
 async function enter(join: SwarmJoin, signal: AbortSignal): Promise<string> {
-  const token = await throughElection(join.clock, signal, () => readJoinToken(join.managers, join.role, signal));
+  const token = (await join.managers.swarm.inspect(signal))[`${join.role}Token`];
   const addresses = join.request.managers;
   for (const [index, address] of addresses.entries()) {
     const managers = [address, ...addresses.filter((other) => other !== address)];
@@ -113,7 +111,7 @@ async function enter(join: SwarmJoin, signal: AbortSignal): Promise<string> {
  * Removes the node of an engine that has given up joining as a manager. It gets its certificate and reports as ready before the other
  * managers try to reach it, so the swarm would keep listing a manager that does not exist.
  */
-export async function removeFailedManager(engine: Engine, manager: Engine, signal: AbortSignal): Promise<void> {
+export async function removeFailedManager(engine: Engine, manager: ManagerApi, signal: AbortSignal): Promise<void> {
   const { swarm, hostname } = await engine.info(signal);
   if (swarm.state !== "inactive") return;
   for (const node of await manager.nodes.list(signal))
@@ -121,24 +119,9 @@ export async function removeFailedManager(engine: Engine, manager: Engine, signa
       await manager.nodes.remove(node.id, true, signal);
 }
 
-/**
- * The token to join with this role, from the first manager that answers. Use it only in the body of one join call, and do not
- * store it.
- *
- * @throws BeltError `swarm.no-leader` if no manager answers.
- */
-export async function readJoinToken(
-  managers: readonly Pick<Engine, "swarm">[],
-  role: "manager" | "worker",
-  signal: AbortSignal,
-): Promise<Secret> {
-  const swarm = await queryManagers(managers, signal, (manager) => manager.swarm.inspect(signal));
-  return role === "manager" ? swarm.managerToken : swarm.workerToken;
-}
-
 export interface WatchedJoin extends Waiter {
   readonly engine: Engine;
-  readonly managers: readonly Engine[];
+  readonly managers: ManagerApi;
   readonly request: { readonly managers: readonly string[] };
   readonly deadlineMs?: number;
 }
@@ -177,7 +160,7 @@ export async function watchJoin(join: WatchedJoin, signal: AbortSignal): Promise
 
 /** An engine that is still joining has no id. */
 async function nodeOf({ managers }: WatchedJoin, nodeId: string, signal: AbortSignal): Promise<SwarmNode | undefined> {
-  return nodeId === "" ? undefined : await queryManagers(managers, signal, ({ nodes }) => nodes.get(nodeId, signal));
+  return nodeId === "" ? undefined : await managers.nodes.get(nodeId, signal);
 }
 
 function gaveUp(join: WatchedJoin, local: LocalSwarm): BeltError {
@@ -187,9 +170,7 @@ function gaveUp(join: WatchedJoin, local: LocalSwarm): BeltError {
 
 /** An external authority signs the certificates of new nodes, and only the managers' logs say that it did not. */
 async function authorityHint({ managers }: WatchedJoin, signal: AbortSignal): Promise<string | undefined> {
-  const swarm = await queryManagers(managers, signal, (manager) => manager.swarm.inspect(signal)).catch(
-    () => undefined,
-  );
+  const swarm = await managers.swarm.inspect(signal).catch(() => undefined);
   const { externalCas = [] } = swarm?.settings ?? {};
   if (externalCas.length === 0) return undefined;
   return `The certificate of a new node comes from ${externalCas.join(", ")}: check that the managers can reach this CA, and that it signs certificates.`;

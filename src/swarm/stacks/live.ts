@@ -1,9 +1,9 @@
 import { z } from "zod";
 import { digest } from "../../util/digest.ts";
 import { isBeltError } from "../../util/errors.ts";
-import type { EngineCalls } from "../api/calls.ts";
+import type { Requests } from "../api/calls.ts";
 import { filtered, labels, text } from "../api/values.ts";
-import type { Engine, RawObject, ServiceSpecs } from "../engine.ts";
+import type { ManagerApi, RawObject, ServiceSpecs } from "../engine.ts";
 import { pinnedLike } from "../tasks/data-spec.ts";
 import { jobOf } from "../tasks/migration-spec.ts";
 import { ownersSpec } from "../tasks/temporary-spec.ts";
@@ -60,15 +60,16 @@ export interface LiveStack {
 
 /** Reads a stack. Other configs come with their data, so they are read only by {@link withConfigs}. */
 export async function readStack(
-  { calls, engine }: { readonly calls: EngineCalls; readonly engine: Engine },
+  manager: ManagerApi & { readonly calls: Requests },
   name: string,
   signal: AbortSignal,
 ): Promise<LiveStack> {
+  const { calls } = manager;
   const [all, networks, secrets, configs] = await Promise.all([
     listServices(calls, {}, signal),
     calls.list("/networks", networkSchema, signal),
     calls.list("/secrets", storedSchema("secret"), signal),
-    engine.configs.list(`${stackLabel}=${name}`, signal),
+    manager.configs.list(`${stackLabel}=${name}`, signal),
   ]);
   const { own = [], other = [] } = Object.groupBy(all, ({ spec }) =>
     labelOf(spec, stackLabel) === name ? "own" : "other",
@@ -101,7 +102,7 @@ export async function readStack(
 
 /** The stack with the configs that are not its own, and that these services use or that are to be `stored`. */
 export async function withConfigs(
-  { calls }: { readonly calls: EngineCalls },
+  { calls }: { readonly calls: Requests },
   {
     live,
     services,
@@ -130,7 +131,7 @@ export function objectOf<T extends Reference>(
 
 /** The services that pass these filters of `GET /services`. */
 export function listServices(
-  calls: EngineCalls,
+  calls: Requests,
   filters: Readonly<Record<string, readonly string[]>>,
   signal: AbortSignal,
 ): Promise<readonly LiveService[]> {
@@ -139,7 +140,7 @@ export function listServices(
 
 /** The service of this name. The engine's filter also matches the start of a name. */
 export async function findService(
-  calls: EngineCalls,
+  calls: Requests,
   name: string,
   signal: AbortSignal,
 ): Promise<LiveService | undefined> {
@@ -154,7 +155,7 @@ function portable(spec: RawObject, networks: ReadonlyMap<string, string>): RawOb
   return withValue(withValue(named, ["Labels", loginLabel], undefined), ["TaskTemplate", "ForceUpdate"], undefined);
 }
 
-async function networkName(calls: EngineCalls, id: string, signal: AbortSignal): Promise<string> {
+async function networkName(calls: Requests, id: string, signal: AbortSignal): Promise<string> {
   try {
     return (await calls.get(`/networks/${encodeURIComponent(id)}`, networkSchema, signal)).name;
   } catch (error) {

@@ -1,8 +1,6 @@
 import { expect, it } from "vitest";
 import type { SwarmChanger } from "../../../src/core/context.ts";
 import { managerAmong } from "../../../src/core/observe/manager-client.ts";
-import { election } from "../../../src/swarm/managers.ts";
-import { retry } from "../../../src/util/async/retry.ts";
 import { BeltError } from "../../../src/util/errors.ts";
 import { JumpingClock } from "../../support/jumping-clock.ts";
 import { SimulatedEngine, SimulatedSwarm } from "../../support/swarm/direct.ts";
@@ -16,7 +14,6 @@ function scene() {
   const engines = new Map(["mg1", "mg2", "mg3"].map((name) => [name, new SimulatedEngine(name)]));
   for (const engine of engines.values()) engine.enter(swarm, "manager");
   const off = new Set<string>();
-  const met: string[] = [];
   const engineOf = (name: string): SimulatedEngine => {
     const engine = engines.get(name);
     if (engine && !off.has(name)) return engine;
@@ -26,7 +23,7 @@ function scene() {
   const context = {
     deps,
     journal: { state: {} },
-    lock: { meet: async ({ name }: SimulatedEngine) => void met.push(name) },
+    lock: { meet: async () => {} },
     spec: aSpec([...engines.keys()].map((name) => aMachineSpec(name, { role: "manager" }))),
     keyring: {},
     sessions: {
@@ -41,25 +38,77 @@ function scene() {
     const lost = new BeltError("engine.unreachable", `${name}: no answer`, { retryable: true });
     engines.get(name)?.next.set("services.list", [lost]);
   };
-  return { context, cut, deps, machines, met };
+  return { context, cut, deps, machines, engines };
 }
 
+const hang = (inner) => new Promise((_, reject) => inner.addEventListener("abort", () => reject(inner.reason)));
+
 it("asks another manager once the one that answered has lost its power", async () => {
-  const { context, cut, deps, machines, met } = scene();
+  const { context, cut, machines } = scene();
   const manager = await managerAmong(context, machines, "mg1", signal);
   expect(manager.name).toBe("mg2");
   cut("mg2");
-  const listed = retry(election, deps, signal, () => manager.services.list(signal));
-  await expect(listed).resolves.toEqual([]);
-  expect([manager.name, met]).toEqual(["mg3", ["mg2", "mg3"]]); // the lock is held through it, too
+  expect(await manager.withoutWaiting.services.list(signal)).toEqual([]);
+  expect(manager.name).toBe("mg3");
 });
 
-it("gives up in a few minutes if no manager answers any more", async () => {
+it("leaves a manager that hangs within seconds", async () => {
+  const { context, deps, engines, machines } = scene();
+  const manager = await managerAmong(context, machines, "", signal);
+  const paused = engines.get(manager.name);
+  paused.services.list = paused.swarm.inspect = hang;
+  expect(await manager.services.list(signal)).toEqual([]);
+  expect(deps.clock.elapsed()).toBeLessThan(10_000);
+});
+
+it("stays with a manager that takes long for one call", async () => {
+  const { context, deps, engines, machines } = scene();
+  const manager = await managerAmong(context, machines, "", signal);
+  engines.get(manager.name).services.list = (inner) => deps.clock.sleep(40_000, inner).then(() => ["slow"]);
+  expect(await manager.services.list(signal)).toEqual(["slow"]);
+});
+
+it("waits for an election, unless the caller must not", async () => {
+  const { context, deps, engines, machines } = scene();
+  const manager = await managerAmong(context, machines, "", signal);
+  for (const engine of engines.values())
+    engine.services.list = async () => {
+      if (deps.clock.elapsed() > 15_000) return [];
+      throw engine.refuses("GET /services", "The swarm does not have a leader.");
+    };
+  await expect(manager.withoutWaiting.services.list(signal)).rejects.toMatchObject({ code: "swarm.no-leader" });
+  expect(await manager.services.list(signal)).toEqual([]);
+});
+
+it("reports a conflict if it repeats a write that had arrived", async () => {
+  const { context, engines, machines } = scene();
+  const manager = await managerAmong(context, machines, "", signal);
+  const { configs } = engines.get(manager.name);
+  const { create } = configs;
+  configs.create = async (...args) => {
+    await create(...args);
+    throw new BeltError("engine.unreachable", "the reply was lost");
+  };
+  const config = { name: "one", labels: { own: "" }, data: Buffer.from("1") };
+  await expect(manager.configs.create(config, signal)).rejects.toMatchObject({ code: "engine.conflict" });
+  expect(await manager.configs.list("own", signal)).toHaveLength(1);
+});
+
+it("never moves on to the manager of another swarm", async () => {
+  const { context, cut, engines, machines } = scene();
+  const manager = await managerAmong(context, machines, "", signal);
+  engines.set("mg3", new SimulatedEngine("mg3"));
+  engines.get("mg3").enter(new SimulatedSwarm("s2"), "manager");
+  for (const name of ["mg1", "mg2"]) cut(name);
+  await expect(manager.services.list(signal)).rejects.toThrow("mg3 manages another swarm");
+});
+
+it("waits only once if no manager answers any more", async () => {
   const { context, cut, deps, machines } = scene();
   const manager = await managerAmong(context, machines, "", signal);
-  for (const name of machines.keys()) cut(name);
-  const from = deps.clock.elapsed();
-  const listed = retry(election, deps, signal, () => manager.services.list(signal));
-  await expect(listed).rejects.toMatchObject({ code: "swarm.no-leader" });
-  expect(deps.clock.elapsed() - from).toBeLessThan(180_000);
+  for (const _ of [1, 2, 3]) {
+    for (const name of machines.keys()) cut(name);
+    await expect(manager.services.list(signal)).rejects.toMatchObject({ code: "swarm.no-leader" });
+  }
+  expect(deps.clock.elapsed()).toBeLessThan(120_000);
 });

@@ -22,7 +22,7 @@ beforeEach(() => {
   engine = new SimulatedEngine("node1", swarm);
   const addresses = { advertiseAddress: "10.0.0.2", dataPathAddress: "10.0.0.2", listenAddress: "10.0.0.2:2377" };
   const request = { ...addresses, managers: ["mg0:2377"] };
-  join = { engine, managers: [manager], role: "worker", request, repair: true, clock };
+  join = { engine, managers: manager, role: "worker", request, repair: true, clock };
 });
 
 /** The engine's answer to a join that it goes on with, and what it says of itself from then on. */
@@ -41,18 +41,13 @@ describe("a machine in no swarm", () => {
     expect(result).toEqual({ nodeId: "node1-id", effect: "changed" });
     expect(swarm.node("node1-id")?.role).toBe(role);
     expect(engine.joins[0]?.token.reveal()).toBe(tokensOf(swarm.state)[role]);
+    expect(JSON.stringify(engine.joins[0])).toContain('"token":"[secret]"');
   });
 
   it("asks the manager for the token only", async () => {
     manager.calls.length = 0;
     await joinSwarm(join, signal);
     expect(manager.calls).toEqual(["swarm.inspect"]);
-  });
-
-  it("gets the token from the next manager when the first does not answer", async () => {
-    const gone = new SimulatedEngine("mg1");
-    gone.next.set("swarm.inspect", [gone.refuses("GET /swarm", "The swarm does not have a leader.")]);
-    expect((await joinSwarm({ ...join, managers: [gone, manager] }, signal)).effect).toBe("changed");
   });
 
   it("tries each address in turn, since an engine looks at the first only", async () => {

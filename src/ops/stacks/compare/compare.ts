@@ -1,6 +1,6 @@
 import type { LiveCluster } from "../../../core/context.ts";
 import { mountsOf } from "../../../core/data/mounts.ts";
-import type { Managers } from "../../../core/observe/managers.ts";
+import type { OpenSwarm } from "../../../core/observe/open-swarm.ts";
 import { constraintsOf } from "../../../swarm/stacks/spec.ts";
 import { isExpected, type Misfit, misfitsOf } from "../fit.ts";
 import type { StackPlan } from "../plan.ts";
@@ -21,7 +21,7 @@ import { secondWriters } from "./writers.ts";
 /** A plan, and the means to look at what exists. */
 export interface Comparing extends Pick<StackOptions, "allowDataLoss" | "graceMs">, Pick<StackFiles, "keepExisting"> {
   readonly plan: StackPlan;
-  readonly managers: Managers;
+  readonly managers: OpenSwarm;
   readonly disks: Disks;
   /** The stack's tasks when the plan was made. */
   readonly before: Sample;

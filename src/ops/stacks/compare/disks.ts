@@ -1,7 +1,7 @@
 import { answerDeadlineMs, type LiveCluster, reach } from "../../../core/context.ts";
 import type { Holding } from "../../../core/data/holdings.ts";
 import { dataOn, inspectFiles, maxQueriesAtOnce } from "../../../core/data/local-volumes.ts";
-import type { Managers } from "../../../core/observe/managers.ts";
+import type { OpenSwarm } from "../../../core/observe/open-swarm.ts";
 import type { Machine } from "../../../providers/provider.ts";
 import type { EngineVolume, SwarmNode, SwarmService } from "../../../swarm/engine.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
@@ -13,7 +13,7 @@ import { type Finding, nodeNames } from "./finding.ts";
 /** What lies on the nodes. A node is reached only when it is asked; one that cannot be asked answers `undefined`, and is not tried again. */
 export class Disks {
   readonly #context: LiveCluster;
-  readonly #managers: Managers;
+  readonly #managers: OpenSwarm;
   readonly #signal: AbortSignal;
   readonly #slots = new Semaphore(maxQueriesAtOnce);
   readonly #volumes = new Map<SwarmNode, Promise<readonly EngineVolume[] | undefined>>();
@@ -21,7 +21,7 @@ export class Disks {
   readonly #silent = new Map<SwarmNode, string>();
   #services: Promise<readonly SwarmService[]> | undefined;
 
-  constructor(context: LiveCluster, managers: Managers, signal: AbortSignal) {
+  constructor(context: LiveCluster, managers: OpenSwarm, signal: AbortSignal) {
     this.#context = context;
     this.#managers = managers;
     this.#signal = signal;
@@ -57,7 +57,7 @@ export class Disks {
     only: (holding: Holding) => boolean,
     measures = true,
   ): Promise<readonly Holding[] | undefined> {
-    this.#services ??= this.#managers.call(this.#signal, ({ engine }) => engine.services.list(this.#signal));
+    this.#services ??= this.#managers.services.list(this.#signal);
     const services = await this.#services;
     return await this.#ask(node, async (machine) => {
       const { data, unknown } = await dataOn(this.#context, { machine, node, services, only, measures }, this.#signal);

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { answerDeadlineMs, type LiveCluster, reach } from "../../../core/context.ts";
-import type { Managers } from "../../../core/observe/managers.ts";
-import type { EngineCalls } from "../../../swarm/api/calls.ts";
+import type { OpenSwarm } from "../../../core/observe/open-swarm.ts";
+import type { Requests } from "../../../swarm/api/calls.ts";
 import type { SwarmNode } from "../../../swarm/engine.ts";
 import { noRegistry, parseImageName } from "../../../swarm/image-reference.ts";
 import { imageOf, labelOf, loginLabel, pushedNameOf } from "../../../swarm/stacks/spec.ts";
@@ -20,7 +20,7 @@ type Supply = "gets" | "never" | "lacks" | "unknown";
 
 interface Setting {
   readonly plan: StackPlan;
-  readonly managers: Managers;
+  readonly managers: OpenSwarm;
 }
 
 /** Finds new tasks whose image the nodes may not get. The swarm stops a healthy task before it learns that. */
@@ -100,7 +100,7 @@ async function supplyOn(
 const mirrorsSchema = z.object({ RegistryConfig: z.object({ Mirrors: z.array(z.string()).nullish() }).nullish() });
 
 /** The answer about an image of Docker Hub may be a mirror's, while a pull goes on to the next source. */
-async function isMirrored(calls: EngineCalls, image: string, signal: AbortSignal): Promise<boolean> {
+async function isMirrored(calls: Requests, image: string, signal: AbortSignal): Promise<boolean> {
   if (/^(?:[^/]*[.:][^/]*|localhost)\//.test(parseImageName(image)?.repository ?? "")) return false;
   return Boolean((await calls.get("/info", mirrorsSchema, signal)).RegistryConfig?.Mirrors?.length);
 }

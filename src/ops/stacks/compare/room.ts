@@ -1,4 +1,4 @@
-import type { Managers } from "../../../core/observe/managers.ts";
+import type { OpenSwarm } from "../../../core/observe/open-swarm.ts";
 import { listTasks } from "../../../swarm/api/task-details.ts";
 import type { RawObject, SwarmNode } from "../../../swarm/engine.ts";
 import { modeOf, replicasOf, valueAt } from "../../../swarm/stacks/spec.ts";
@@ -11,7 +11,7 @@ import type { Subject } from "./subject.ts";
 
 interface Setting {
   readonly plan: StackPlan;
-  readonly managers: Managers;
+  readonly managers: OpenSwarm;
   readonly subjects: readonly Subject[];
   /** Whether the cluster file has a machine for a service that has not joined yet. */
   readonly expectsNode: (spec: RawObject) => boolean;
@@ -64,7 +64,7 @@ async function rivalsOf(
   const kept = plan.keeps.flatMap((name) => plan.live.services.get(name) ?? []);
   const others = [...kept, ...plan.live.otherServices].filter(isRival);
   const filters = { service: others.map(({ id }) => id), "desired-state": ["running"] };
-  const tasks = others.length > 0 ? await managers.call(signal, ({ calls }) => listTasks(calls, filters, signal)) : [];
+  const tasks = others.length > 0 ? await listTasks(managers.calls, filters, signal) : [];
   const foreign = others.map(({ id, name }) => ({
     name,
     nodes: subject.mayRunOn.filter((node) => tasksOnNode(tasks, node.id).some(({ serviceId }) => serviceId === id)),

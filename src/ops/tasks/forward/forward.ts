@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import type { LiveCluster } from "../../../core/context.ts";
-import type { SwarmSession } from "../../../core/observe/manager-session.ts";
+import type { OpenSwarm } from "../../../core/observe/open-swarm.ts";
 import { type Clock, noLongerNeeded } from "../../../util/async/clock.ts";
 import { waitFor } from "../../../util/async/wait.ts";
 import { BeltError, hasErrno, isBeltError, messageOf } from "../../../util/errors.ts";
@@ -22,7 +22,7 @@ const warmUpMs = 30_000;
 /** Listens on the local ports, enters a task, and follows its service in the background. */
 export async function forwardToTask(
   context: LiveCluster,
-  swarm: SwarmSession,
+  swarm: OpenSwarm,
   options: TaskForwardOptions & { readonly name: string },
   outer: AbortSignal,
 ): Promise<TaskForward> {
@@ -70,7 +70,7 @@ class Forwarder {
 
   constructor(
     context: LiveCluster,
-    swarm: SwarmSession,
+    swarm: OpenSwarm,
     { name, onEvent = () => {} }: TaskForwardOptions & { readonly name: string },
     signal: AbortSignal,
   ) {

@@ -1,7 +1,7 @@
 import { type LiveCluster, reach } from "../../../core/context.ts";
-import { openSwarm, type SwarmSession } from "../../../core/observe/manager-session.ts";
+import type { OpenSwarm } from "../../../core/observe/open-swarm.ts";
+import { SwarmFollower } from "../../../core/observe/open-swarm.ts";
 import { readingDeadlineMs } from "../../../core/observe/query-swarm.ts";
-import { withDeadline } from "../../../util/async/deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../../util/errors.ts";
 import { hasEnded, machineOfTask, type NamedTask, selectTasks } from "../select.ts";
 import { firstCandidates, isServing, successorsOf } from "./choose.ts";
@@ -17,8 +17,6 @@ export interface TrackerReports {
 
 /** How often a manager is asked for the service's tasks. */
 export const pollMs = 1000;
-/** The least time between two observations of the cluster, which ask the providers too. */
-const observeMs = 5000;
 const answerMs = 2 * readingDeadlineMs;
 /** How many replicas are tried at the start. */
 const mostFirstTries = 3;
@@ -29,16 +27,15 @@ export class Tracker {
   readonly #reports: TrackerReports;
   /** How often each task could not be entered since the last relay started, by its id. */
   readonly #failures = new Map<string, number>();
-  #swarm: SwarmSession;
-  #observedMs: number;
-  #needsObserving = false;
+  readonly #swarm: OpenSwarm;
+  readonly #follower: SwarmFollower;
   #relay: Relay | undefined;
 
-  constructor(context: LiveCluster, swarm: SwarmSession, reports: TrackerReports) {
+  constructor(context: LiveCluster, swarm: OpenSwarm, reports: TrackerReports) {
     this.#context = context;
     this.#swarm = swarm;
     this.#reports = reports;
-    this.#observedMs = context.deps.clock.elapsed();
+    this.#follower = new SwarmFollower(context, swarm);
   }
 
   /** The relay for new connections, if there is one. */
@@ -73,7 +70,7 @@ export class Tracker {
       const { ready = [], doubtful = [] } = Object.groupBy(tasks.filter(isServing), ({ node }) =>
         node?.status === "ready" ? "ready" : "doubtful",
       );
-      if (doubtful.length > 0) this.#needsObserving = true;
+      if (doubtful.length > 0) this.#follower.outdate();
       const [next] = ready.filter(isSuccessor).toSorted((a, b) => this.#rank(a) - this.#rank(b));
       if (next) await this.#enter(next, signal).catch((error: unknown) => this.#failed(next, error, signal));
     }
@@ -111,29 +108,20 @@ export class Tracker {
     const before = this.#failures.get(task.id) ?? 0;
     this.#failures.set(task.id, before + 1);
     if (isBeltError(error, "task.not-running")) return; // the managers have yet to hear of its end
-    this.#needsObserving = true;
+    this.#follower.outdate();
     if (before === 0) this.#reports.onDetached(`cannot reach ${task.name}: ${messageOf(error)}`);
   }
 
   /** The service's tasks; `undefined` if no manager answers. */
   async #list(service: string, signal: AbortSignal): Promise<readonly NamedTask[] | undefined> {
-    const { clock } = this.#context.deps;
     try {
-      if (this.#needsObserving && clock.elapsed() - this.#observedMs > observeMs) {
-        this.#swarm = await openSwarm(this.#context, signal).finally(() => {
-          this.#observedMs = clock.elapsed();
-        });
-        this.#needsObserving = false;
-      }
-      const late = { ms: answerMs, what: "the manager did not answer" };
-      return await withDeadline(late, clock, signal, (inner) => selectTasks(this.#swarm, [service], inner));
+      return await this.#follower.read(answerMs, signal, (swarm, inner) => selectTasks(swarm, [service], inner));
     } catch (error) {
       signal.throwIfAborted();
       if (isBeltError(error, "usage.no-such-task"))
         throw new BeltError("task.not-running", `the service ${service} was removed`, {
           hint: "Deploy it again, then run the same command.",
         });
-      this.#needsObserving = true;
       return undefined;
     }
   }

@@ -117,9 +117,7 @@ export async function backUpVolumes(
       const recorded = newest
         .slice(0, mostRecorded)
         .map(({ volume, node, machineId, id, at }) => ({ volume, node, machineId, id, at }));
-      await seen.managers.call(signal, ({ engine }) =>
-        updateVolumeRecord(engine, () => ({ backups: recorded }), signal),
-      );
+      await updateVolumeRecord(seen.managers, () => ({ backups: recorded }), signal);
       if (readsAll && (await aside(last.isDamaged(signal))))
         throw new BeltError("volume.failed", `${store.name} has lost data of earlier backups, so none was removed`, {
           hint: "Test the new backups: belt volume verify. Then find the damaged ones with restic check, and remove them with restic forget.",
@@ -127,7 +125,7 @@ export async function backUpVolumes(
       await aside(forgetOld({ context, aside, signal, restic: last, at }, { own, drafts: all.drafts }));
     });
   if (names.length === 0 && results.failures.length === 0)
-    await seen.managers.call(signal, ({ engine }) => updateVolumeRecord(engine, () => ({ backedUpAt: at }), signal));
+    await updateVolumeRecord(seen.managers, () => ({ backedUpAt: at }), signal);
   for (const { volume, node, id, method, bytes } of backups)
     emit(context, {
       event: "note",
@@ -266,7 +264,7 @@ async function resume(
     throw new BeltError("volume.failed", `after its backup, ${verdict}`, {
       hint: `See its tasks: belt ps ${names.join(" ")}`,
     });
-  await managers.call(signal, ({ engine }) => releaseReturned(context, engine, signal));
+  await releaseReturned(context, managers, signal);
 }
 
 /** The name of the machine with this host name; the host name itself if its node is gone. */

@@ -214,12 +214,10 @@ done`;
     const on = `volume ${move.volumes[0]}`;
     const others = (moves: readonly Move[]) => moves.filter(({ volumes }) => volumes[0] !== move.volumes[0]);
     await journal.around("update", on, () =>
-      this.#seen.managers.call(signal, ({ engine }) =>
-        updateVolumeRecord(
-          engine,
-          ({ moves }) => ({ moves: change ? [...others(moves), move] : others(moves) }),
-          signal,
-        ),
+      updateVolumeRecord(
+        this.#seen.managers,
+        ({ moves }) => ({ moves: change ? [...others(moves), move] : others(moves) }),
+        signal,
       ),
     );
     await journal.closeOpen((intent) => intent.on === on); // of interrupted commands

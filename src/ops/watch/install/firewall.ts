@@ -36,11 +36,11 @@ export async function applyFirewalls(
     if (!node || !digestOf) return;
     // The plan reads from this label which rules the host has.
     await despiteConflicts(async () => {
-      const now = await nodeNow(leader.engine, node, signal);
+      const now = await nodeNow(leader.managers, node, signal);
       const had = now.labels[settingsLabel] ?? "";
       const has = withFields(had, digestOf(machine, now.engineVersion), ["firewall"]);
       if (has !== had)
-        await leader.engine.nodes.update(now, { labels: { ...now.labels, [settingsLabel]: has } }, signal);
+        await leader.managers.nodes.update(now, { labels: { ...now.labels, [settingsLabel]: has } }, signal);
     });
   };
   const hosts = present.filter(({ machine }) => hasHostFirewall(machine, walled));

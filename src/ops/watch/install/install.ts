@@ -100,7 +100,7 @@ async function requireWithoutTasks(
   { leader }: ObservedSwarm,
   signal: AbortSignal,
 ): Promise<void> {
-  const tasks = await leader.engine.tasks.history(signal);
+  const tasks = await leader.managers.tasks.history(signal);
   const faultOf = ({ name, node }: PresentView): string | undefined => {
     const desired = spec.machines.find((machine) => machine.name === name);
     if (desired?.role === "worker" || node?.role === "worker") return "is a worker";
@@ -176,7 +176,7 @@ export async function install(
     const { variables } = handover;
     const common = {
       ...(await exportForWatcher(context)),
-      manager: observed.leader.engine,
+      manager: observed.leader.managers,
       variables,
       options: optionsOf(options),
     };
@@ -234,7 +234,7 @@ export async function uninstall(
     );
     signal.throwIfAborted();
     await forgetHeartbeats(
-      observed.leader.engine,
+      observed.leader.managers,
       names.filter((name) => !results.failed.has(name)),
       signal,
     );

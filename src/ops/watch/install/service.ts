@@ -5,7 +5,7 @@ import { installedAs, watcherFiles } from "../../../core/hosts/watcher-files.ts"
 import { readRecord, type SharedRecord, updateRecord } from "../../../core/shared/record.ts";
 import type { Connection } from "../../../ssh/connection.ts";
 import { seal } from "../../../state/seal.ts";
-import type { Engine } from "../../../swarm/engine.ts";
+import type { ManagerApi } from "../../../swarm/engine.ts";
 import { poll } from "../../../util/async/wait.ts";
 import { credentialsIn, hidingCredentials } from "../../../util/credentials.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
@@ -41,7 +41,7 @@ export async function exportForWatcher(context: ClusterContext): Promise<Export>
 /** What one machine's service is made of. */
 export interface Service extends Export {
   readonly connection: Connection;
-  readonly manager: Engine;
+  readonly manager: ManagerApi;
   readonly program: Delivered;
   readonly variables: Readonly<Record<string, string>>;
   /** More options of `belt watch`. */
@@ -134,7 +134,11 @@ export async function awaitHeartbeat(
 }
 
 /** Removes the heartbeats of the watchers that were installed on these machines. */
-export async function forgetHeartbeats(manager: Engine, names: readonly string[], signal: AbortSignal): Promise<void> {
+export async function forgetHeartbeats(
+  manager: ManagerApi,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
   const gone = names.map(installedAs);
   await updateRecord(
     manager,
