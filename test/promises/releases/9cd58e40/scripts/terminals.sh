@@ -33,7 +33,8 @@ say 'head -c 1200000 /dev/zero | tr "\0" x; echo' && ok belt logs web --raw --gr
 # At a damaged line, belt says so and exits with 3; --tail reaches the lines after it.
 log=$(docker inspect -f '{{.LogPath}}' "$(docker ps -qf name=web)") && say 'echo after'
 begin_second_line() { on mg1 "printf '$1' | dd of=$log conv=notrunc bs=1 seek=\$(head -1 $log | wc -c)"; }
-begin_second_line x && exits 3 belt logs web && has out started && has err web.1 && ok belt logs web --tail 1 --raw && prints after
+# By chance, the engine sends its error in place of the lines that it has read before.
+begin_second_line x && eventually 'exits 3 belt logs web && has out started' && has err web.1 && ok belt logs web --tail 1 --raw && prints after
 # Beside running tasks, the lines of ended ones are marked. --running leaves them out.
 begin_second_line { && docker service update -d --no-resolve-image --force web && eventually 'is "$(states web)" "Running Shutdown"'
 ok at_terminal 'belt logs web --no-color --grep started' && has out '^web.1@mg1 \(ended\): +started'
