@@ -4,7 +4,9 @@ import { patienceAfter, waitLonger } from "../util/async/patience.ts";
 import { BeltError, isBeltError } from "../util/errors.ts";
 import type { Connect, Connection, Target } from "./connection.ts";
 import { handshakeLate } from "./failures.ts";
+import { isTurnedAway } from "./unreachable.ts";
 import type { OnWaiting } from "./waiting.ts";
+import { awaitedGreeting } from "./waiting.ts";
 
 /** How long and how to wait for a machine. */
 export interface WaitOptions {
@@ -62,6 +64,8 @@ export async function connectWithin(
         return await progress.run((hear, greeted) => connect(target, signal, hear, greeted));
       } catch (error) {
         if (signal.aborted || !passes(error, wait)) throw error;
+        // The kernel of a paused or hung host still accepts connections. One that boots refuses them, or does not answer.
+        if (wait.isRunning && progress.isMute && !isTurnedAway(error)) throw error;
         last = error;
       }
       const rest = end - wait.clock.elapsed();
@@ -106,6 +110,11 @@ class Progress {
   /** How long all attempts may take. */
   get limitMs(): number {
     return Math.max(this.#wait.deadlineMs, this.#patienceMs);
+  }
+
+  /** Whether the machine has accepted the connection, and has not greeted for long. */
+  get isMute(): boolean {
+    return this.#waitingFor === awaitedGreeting && this.#patienceMs === 0;
   }
 
   /** Runs one attempt. Later reports concern an open connection, which has its own deadline. */

@@ -3,7 +3,7 @@ import type { Clock } from "../util/async/clock.ts";
 import { LineSplitter } from "../util/text/lines.ts";
 import type { Target } from "./connection.ts";
 import { notSsh, oldSsh, sentTooMuch } from "./failures.ts";
-import { afterQuiet, type OnWaiting } from "./waiting.ts";
+import { afterQuiet, awaitedGreeting, type OnWaiting } from "./waiting.ts";
 
 /** The next step of a handshake that a machine has to complete. */
 type Step = "identification" | "key exchange" | "login";
@@ -11,7 +11,7 @@ type Step = "identification" | "key exchange" | "login";
 /** How much a machine may send before it identifies itself as SSH (a kilobyte is usual), and before the login is complete. */
 const MOST_BYTES = { identification: 64 * 1024, handshake: 1024 ** 2 } as const;
 
-const PENDING = { identification: "identify itself as SSH", "key exchange": "finish the key exchange" } as const;
+const PENDING = { identification: awaitedGreeting, "key exchange": "finish the key exchange" } as const;
 
 /** How a socket tells that the machine ended the connection: a reset is an error. */
 const endings = ["end", "error"] as const;

@@ -19,3 +19,6 @@ const QUIET_MS = 3000;
 export function afterQuiet(clock: Clock, report: () => void): () => void {
   return after(clock, QUIET_MS, report);
 }
+
+/** What a machine owes that has accepted a connection. */
+export const awaitedGreeting = "identify itself as SSH";

@@ -141,3 +141,17 @@ describe("connectWithin", () => {
     expect(clock.waiting).toBe(0);
   });
 });
+
+it.each([
+  [true, 1],
+  [false, 2],
+])("a host that accepts and never greets, known to run: %s, gets %i tries", async (isRunning, tries) => {
+  const clock = new FakeClock();
+  const attempt = scripted(new BeltError("ssh.unreachable", "no greeting", { retryable: true }));
+  const connect = (_target, _signal, hear) => {
+    hear({ machine: "node1", owes: "identify itself as SSH" });
+    return attempt();
+  };
+  await clock.runUntil(connectWithin(connect, target, { ...waiting(clock), isRunning }, signal).catch(() => {}));
+  expect(attempt.tries()).toBe(tries);
+});

@@ -45,6 +45,8 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
     "test/promises/scripts/{backup,deploy,library,pages,power,scaling-repeats}.test.ts",
     "test/promises/stored/plans.test.ts",
   ],
-  recovery: ["test/long/{autolock,cut-off,engine-state,expired,full-manager,recover,unlock-key}.test.ts"],
+  recovery: [
+    "test/long/{autolock,cut-off,engine-state,expired,full-manager,paused-manager,recover,unlock-key}.test.ts",
+  ],
   rollout: ["test/long/{canary,engine-sources,faulty-engines,old-engine,rolls,undo,upgrade,upgrade-hosts}.test.ts"],
 };

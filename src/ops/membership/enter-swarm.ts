@@ -102,8 +102,13 @@ async function enterAsWorker(entry: Entry, signal: AbortSignal): Promise<Joined>
   );
 }
 
+/** How long a running engine may take for a call that needs no leader, in milliseconds. */
+const pingMs = 10_000;
+
 async function enterAsManager(entry: Entry, signal: AbortSignal): Promise<Joined> {
   const { formation, results, session, node } = entry;
+  const patienceMs = (): number => entry.context.sessions.patienceMs([session.machine]);
+  if (entry.existed && entry.facts.engineActive) await session.calls.requireAnswer({ ms: pingMs, patienceMs }, signal);
   await untilDemoted(entry, signal);
   const local = await restartIfSwarmFailed(entry, await unlocked(entry.context, session.engine, signal), signal);
   const swarm = await settledAfterMove(entry, local, signal);

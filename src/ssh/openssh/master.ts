@@ -5,7 +5,7 @@ import { pathExists } from "../../util/fs/host-files.ts";
 import { makePrivateFolder, type PrivateFolder } from "../../util/fs/private-folder.ts";
 import { type PipedProcess, startPiped } from "../../util/process/child-processes.ts";
 import { LineSplitter } from "../../util/text/lines.ts";
-import { afterQuiet, type OnWaiting } from "../waiting.ts";
+import { afterQuiet, awaitedGreeting, type OnWaiting } from "../waiting.ts";
 import { LoginTrail } from "./login-trail.ts";
 import { environmentOf, type OwnEnvironment, type OwnHost, sshArguments } from "./own-host.ts";
 import { loginRefused } from "./refusal.ts";
@@ -124,7 +124,7 @@ export interface LoginWatch {
 /** ssh's message when a step is done, and the host's next step; jump hosts go through the same steps. */
 const steps = [
   { says: /^debug1: (Connecting to|Executing proxy command)/, owes: "answer" },
-  { says: /^debug1: Connection established/, owes: "identify itself as SSH" },
+  { says: /^debug1: Connection established/, owes: awaitedGreeting },
   { says: /^debug1: Remote protocol version/, owes: "finish the key exchange" },
   { says: /^debug1: SSH2_MSG_NEWKEYS received/, owes: "finish the SSH login" },
 ] as const;

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Clock } from "../../util/async/clock.ts";
 import { Semaphore } from "../../util/async/concurrency.ts";
-import { withDeadline } from "../../util/async/deadline.ts";
+import { type Deadline, withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { parseExactly } from "../../util/text/json.ts";
 import type { Dial } from "./dial.ts";
@@ -57,6 +57,13 @@ export class EngineCalls implements AsyncDisposable {
   /** How many calls run at a time; more wait for their turn. */
   get parallel(): number {
     return this.#options.parallel ?? 4;
+  }
+
+  /** Fails within this time for an engine that hangs. Sends nothing if the engine has answered before. */
+  async requireAnswer(limit: Pick<Deadline, "ms" | "patienceMs">, signal: AbortSignal): Promise<void> {
+    if (this.#apiVersion !== undefined) return;
+    const deadline = { ...limit, ...this.#late("GET /_ping") };
+    await withDeadline(deadline, this.#options.clock, signal, (inner) => this.#negotiate(inner));
   }
 
   /** Reads one object. */
@@ -196,14 +203,7 @@ export class EngineCalls implements AsyncDisposable {
 
   async #send(call: HttpCall, title: string, signal: AbortSignal): Promise<HttpReply> {
     const ms = this.#options.deadlineMs ?? 60_000;
-    const deadline = {
-      ms,
-      patienceMs: () => ms + (call.extraMs?.() ?? 0),
-      what: `${this.name}: the engine did not answer ${title}`,
-      code: "engine.unreachable",
-      hint: `Check that the engine is running: belt ssh ${this.name} -- systemctl status docker`,
-      endsWithWork: true,
-    } as const;
+    const deadline = { ms, patienceMs: () => ms + (call.extraMs?.() ?? 0), ...this.#late(title), endsWithWork: true };
     try {
       return await withDeadline(deadline, this.#options.clock, signal, (inner) => this.#http.send(call, inner));
     } catch (cause) {
@@ -223,6 +223,14 @@ export class EngineCalls implements AsyncDisposable {
         cause,
       });
     }
+  }
+
+  #late(title: string): Omit<Deadline, "ms"> {
+    return {
+      what: `${this.name}: the engine did not answer ${title}`,
+      code: "engine.unreachable",
+      hint: `Check that the engine is running: belt ssh ${this.name} -- systemctl status docker`,
+    };
   }
 
   #read<T>(call: HttpCall, read: () => T): T {

@@ -1,0 +1,41 @@
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { openCluster } from "../../src/index.ts";
+import { must, patiently } from "../support/database.ts";
+import { openRig } from "../support/rig.ts";
+
+let rig;
+beforeAll(async () => {
+  rig = await openRig("paused", 'groups:\n  managers: { role: manager, machines: "mg[1:3]" }\n');
+  await must(rig, "up --yes");
+});
+afterAll(() => rig[Symbol.asyncDispose]());
+
+async function pause(name, programs) {
+  const machine = await rig.machine(name);
+  await machine.script(`kill -STOP $(pidof ${programs})`);
+  onTestFinished(async () => {
+    await machine.script(`kill -CONT $(pidof ${programs})`);
+    await expect.poll(async () => (await rig.belt("status")).code, patiently).toBe(0);
+  });
+}
+
+it.each([
+  ["dockerd sshd", "did not identify itself as SSH within 15 s"],
+  ["dockerd", "the engine did not answer GET /_ping within"],
+])("up goes on without a manager on which these are paused: %s", async (programs, cause) => {
+  await pause("mg3", programs);
+  const { code, stderr, durationMs } = await rig.belt("up", "--yes");
+  console.log(durationMs, stderr);
+  expect(code, stderr).toBe(3);
+  expect(stderr).toContain(cause);
+  expect(stderr).toContain("verified from a manager");
+});
+
+it("the client goes on with another manager when its own is paused", async () => {
+  const { signal } = new AbortController();
+  await using cluster = await openCluster({ cwd: `${rig.state}/../..` });
+  const listings = cluster.tasks.watch([], {}, signal)[Symbol.asyncIterator]();
+  await listings.next();
+  await pause("mg1", "dockerd");
+  await expect.poll(async () => (await listings.next()).value.staleReason, patiently).toBeNull();
+});
