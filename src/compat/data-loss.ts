@@ -38,7 +38,7 @@ function aliased<Subject extends object>(subject: Subject): Subject {
     name,
     typeof member === "function" ? (...args: readonly unknown[]) => member(...args.map(renamed)) : member,
   ]);
-  return Object.fromEntries(members);
+  return { ...subject, ...Object.fromEntries(members) };
 }
 
 function renamed(options: unknown): unknown {
