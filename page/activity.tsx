@@ -31,7 +31,7 @@ export function Activity({ board: { activity, balancer, backups, cluster } }: { 
   );
 }
 
-function Changes({ lock, interrupted, rollout, isComplete }: Panels["activity"]): VNode {
+function Changes({ lock, interrupted, rollout, unfinished = [], isComplete }: Panels["activity"]): VNode {
   const idle = isComplete
     ? "Nobody is changing the cluster."
     : "No command runs here. Other operators' are unknown without a manager.";
@@ -59,6 +59,15 @@ function Changes({ lock, interrupted, rollout, isComplete }: Panels["activity"])
         </li>
       )}
       {rollout && <Rollout {...rollout} />}
+      {unfinished
+        .filter(({ kind }) => kind !== "command" && kind !== "rollout")
+        .map(({ kind, subject, next }) => (
+          <li key={subject}>
+            <span>{subject}</span>
+            <Status word={kind === "unknown" ? "unknown" : "unfinished"} tone="busy" />
+            {next && <Command text={next} />}
+          </li>
+        ))}
     </ul>
   );
 }

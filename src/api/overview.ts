@@ -4,6 +4,7 @@ import { observe } from "../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../core/observe/observed.ts";
 import { readingDeadlineMs } from "../core/observe/query-swarm.ts";
 import type { Activity, BackupList, SwarmMap } from "../ops/overview/types.ts";
+import type { Unfinished } from "../ops/overview/unfinished.ts";
 import type { StackRevision } from "../swarm/stacks/revisions.ts";
 import type { Ending } from "../swarm/tasks/endings.ts";
 import { withDeadline } from "../util/async/deadline.ts";
@@ -31,6 +32,9 @@ export interface Overview {
 /** A list is repeated after so many of its provider's poll intervals for each 100 machines, but not sooner than `leastMs`. */
 const listing = { polls: 5, perMachines: 100, leastMs: 2000 };
 
+/** After how long unfinished work is read again in any case, in milliseconds. */
+const unfinishedMs = 15_000;
+
 /** How many backups are named. */
 const newestBackups = 3;
 
@@ -38,6 +42,7 @@ const newestBackups = 3;
 export function overviewOn(context: ClusterContext): Overview {
   const { spec, vault, fleet, deps } = context;
   const endings = new Map<string, Ending>();
+  let last: { readonly key: string; readonly atMs: number; readonly unfinished: Unfinished } | undefined;
   const within = (observed: Observed): ClusterContext => ({
     ...context,
     fleet: fleet.withList([...machinesIn(observed).values()]),
@@ -63,8 +68,18 @@ export function overviewOn(context: ClusterContext): Overview {
       return { observed, map: await (await import("../ops/overview/own-map.ts")).ownMap(context, observed, signal) };
     },
     activity: async (observed, signal) => {
-      const { activityOf } = await import("../ops/overview/activity.ts");
-      return await activityOf(within(observed), await observedManagers(context, observed, signal), signal);
+      const [{ activityOf }, { readUnfinished }, manager, lock] = await Promise.all([
+        import("../ops/overview/activity.ts"),
+        import("../ops/overview/unfinished.ts"),
+        observedManagers(context, observed, signal),
+        context.lock.place.read(),
+      ]);
+      // Its stores are large, and change only under the lock, which is in the folder and in the swarm.
+      const key = [context.keyring.swarm?.version, !manager, lock?.owner, context.journal.records.length].join();
+      const atMs = deps.clock.elapsed();
+      if (last?.key !== key || atMs - last.atMs > unfinishedMs)
+        last = { key, atMs, unfinished: await readUnfinished(within(observed), observed, signal) };
+      return await activityOf(within(observed), manager, last.unfinished, signal);
     },
     revisions: async (observed, signal) => {
       const [{ revisionLabel, revisionsAmong }, { historyOf }] = await Promise.all([

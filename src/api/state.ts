@@ -4,7 +4,7 @@ import { type Interrupted, interruptedIn, isEnding } from "../core/run/interrupt
 import type { LockState } from "../core/run/lock-state.ts";
 import { upCommand } from "../core/run/outcome.ts";
 import { underLock } from "../core/run/under-lock.ts";
-import type { Leftovers } from "../ops/apply/leftovers.ts";
+import type { Leftovers, Unfinished } from "../ops/overview/unfinished.ts";
 import type { Undoable } from "../ops/rollout/history.ts";
 import type { RolloutStatus } from "../ops/rollout/status.ts";
 import type { JournalRecord } from "../state/journal/records.ts";
@@ -23,6 +23,8 @@ export interface State {
   refresh(signal: AbortSignal): Promise<Outcome>;
   /** Who holds the cluster's lock. Commands that only read take no lock. */
   lock(signal: AbortSignal): Promise<LockState>;
+  /** All work that commands have begun and not finished, here and in the swarm. `observed` is what was just seen. */
+  unfinished(observed: Observed, signal: AbortSignal): Promise<Unfinished>;
   /** The command that was interrupted here and that nothing has completed since; `undefined` if there is none. */
   interrupted(): Promise<Interrupted | undefined>;
   /** Who is taking the cluster down now, from this folder; `undefined` if nobody is. */
@@ -71,7 +73,9 @@ export function stateOn(context: ClusterContext): State {
       return { user: lock.user, host: lock.host, since: lock.since };
     },
     leftovers: async (observed, signal) =>
-      (await import("../ops/apply/leftovers.ts")).findLeftovers(context, observed, signal),
+      (await (await import("../ops/overview/unfinished.ts")).unfinishedInSwarm(context, observed, signal)).leftovers,
+    unfinished: async (observed, signal) =>
+      (await import("../ops/overview/unfinished.ts")).readUnfinished(context, observed, signal),
     breakLock: async (signal) => (await import("../core/run/lock-state.ts")).breakLocks(context, signal),
     rollout: async (signal) => (await import("../ops/rollout/status.ts")).rolloutStatus(context, signal),
     unfinishedRollout: async (observed) =>

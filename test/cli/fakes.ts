@@ -387,6 +387,10 @@ const fakeState: Cluster["state"] = {
   interrupted: async () => undefined,
   takenDownBy: async () => undefined,
   leftovers: async () => undefined,
+  async unfinished(observed, signal) {
+    const [interrupted, rollout] = [await this.interrupted(), await this.unfinishedRollout(observed)];
+    return { work: [], interrupted, rollout, leftovers: await this.leftovers(observed, signal) };
+  },
   unfinishedRollout: async () => undefined,
   breakLock: unscripted("breakLock"),
   rollout: async () => undefined,

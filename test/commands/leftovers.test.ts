@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { Cluster } from "../../src/api/types.ts";
-import type { Leftovers } from "../../src/ops/apply/leftovers.ts";
+import type { Leftovers } from "../../src/ops/overview/unfinished.ts";
 import type { Outcome } from "../../src/state/result.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { openCluster } from "../../src/index.ts";
 import { must, patiently } from "../support/database.ts";
-import { openRig } from "../support/rig.ts";
+import { openRig, type Rig } from "../support/rig.ts";
 
-let rig;
+let rig: Rig;
 beforeAll(async () => {
   rig = await openRig("paused", 'groups:\n  managers: { role: manager, machines: "mg[1:3]" }\n');
   await must(rig, "up --yes");

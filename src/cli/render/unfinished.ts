@@ -1,19 +1,13 @@
 import { type Interrupted, isEnding } from "../../core/run/interrupted.ts";
-import type { Leftovers } from "../../ops/apply/leftovers.ts";
+import type { Leftovers, Unfinished } from "../../ops/overview/unfinished.ts";
 import type { UnfinishedRollout } from "../../state/journal/rollouts.ts";
+import { visibleLine } from "../../util/text/visible.ts";
 import { forCluster } from "../for-cluster.ts";
 import { briefNames } from "./many.ts";
 
-/** What commands have not finished. */
-export interface Unfinished {
-  readonly interrupted: Interrupted | undefined;
-  readonly rollout: UnfinishedRollout | undefined;
-  readonly leftovers: Leftovers | undefined;
-}
-
 /** What commands have not finished, each with the command that resumes it. `cluster` is the one that the user named. */
 export function unfinishedLines(
-  { interrupted, rollout, leftovers }: Unfinished,
+  { interrupted, rollout, leftovers, work }: Unfinished,
   cluster: string | undefined,
 ): readonly string[] {
   const isSame = rollout?.command === interrupted?.command;
@@ -25,6 +19,12 @@ export function unfinishedLines(
     ...(interrupted ? [interruptedText(interrupted, cluster)] : []),
     ...(rollout && !isSame ? [rolloutText(rollout, cluster)] : []),
     ...(leftovers ? [leftoversText(leftovers, isEnded ? undefined : forCluster(leftovers.next, cluster))] : []),
+    // A rotation is among the warnings too, and so is a swarm that does not answer.
+    ...work.flatMap(({ kind, subject, next }) => {
+      const how =
+        next === undefined ? "Unless it is still running, run it again." : `To finish it: ${forCluster(next, cluster)}`;
+      return kind === "volume" || kind === "deploy" ? visibleLine(`${subject} has not finished. ${how}`) : [];
+    }),
   ];
 }
 

@@ -194,7 +194,8 @@ export class Feed implements AsyncDisposable {
     this.#wakeOnChange("revisions", [this.#observed.by === undefined, lock ?? null]);
     const resumed = <Part extends { readonly next?: string | undefined }>(part: Part | undefined) =>
       part && { ...part, next: part.next && forCluster(part.next, this.#with.named) };
-    return { ...activity, rollout: resumed(rollout), interrupted: resumed(interrupted), past: this.#past };
+    const unfinished = (activity.unfinished ?? []).flatMap((one) => resumed(one) ?? []);
+    return { ...activity, unfinished, rollout: resumed(rollout), interrupted: resumed(interrupted), past: this.#past };
   }
 
   async #readRevisions(signal: AbortSignal): Promise<Panels["revisions"]> {

@@ -1,21 +1,21 @@
 import type { ClusterContext } from "../../core/context.ts";
-import { interruptedIn } from "../../core/run/interrupted.ts";
 import { swarmHolder } from "../../core/run/lock-state.ts";
-import { upCommand } from "../../core/run/outcome.ts";
 import { livingWatchers, readRecord } from "../../core/shared/record.ts";
 import type { ManagerApi } from "../../swarm/engine.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { type RolloutStatus, rolloutStatus } from "../rollout/status.ts";
 import { lastAlerts } from "../watch/alerts.ts";
 import type { Activity, RolloutProgress, WatchActivity } from "./types.ts";
+import type { Unfinished } from "./unfinished.ts";
 
 /** Who is at work on a cluster, from its folder and from a manager, if one answers. */
 export async function activityOf(
   context: ClusterContext,
   manager: ManagerApi | undefined,
+  { interrupted, work }: Unfinished,
   signal: AbortSignal,
 ): Promise<Activity> {
-  const { spec, journal } = context;
+  const { spec } = context;
   const [here, there, rollout, watch] = await Promise.all([
     context.lock.place.read(),
     manager && swarmHolder(context, manager, signal),
@@ -23,12 +23,12 @@ export async function activityOf(
     manager && spec.watch && watchActivity(context, manager, signal),
   ]);
   const holder = there && !there.expired ? there : here?.owner === "alive" ? here : undefined;
-  const interrupted = interruptedIn(journal, here, { name: spec.name, up: upCommand(context) });
   return {
     isComplete: manager !== undefined,
     lock: holder && { command: holder.command, by: who(holder), since: holder.since },
     interrupted: interrupted && { command: interrupted.command, by: who(interrupted), next: interrupted.next },
     rollout: rollout && progressOf(rollout),
+    unfinished: work,
     watch,
   };
 }

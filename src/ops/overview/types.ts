@@ -88,6 +88,7 @@ export interface Activity {
     | { readonly command: string; readonly by: string; readonly next?: string | undefined }
     | undefined;
   readonly rollout?: RolloutProgress | undefined;
+  readonly unfinished?: readonly UnfinishedWork[];
   /** Absent if the cluster file has no `watch`, or no manager answered. */
   readonly watch?: WatchActivity | undefined;
 }
@@ -134,4 +135,14 @@ export interface BackupList {
   readonly newest: readonly { readonly name: string; readonly atMs: number; readonly bytes: number }[];
   /** When a backup of all volumes last passed; absent if none has, or no manager answered. */
   readonly volumesAt?: string | undefined;
+}
+
+/** Work that a command has begun and not finished. */
+export interface UnfinishedWork {
+  /** `unknown` if the swarm's stores could not be read; the subject then says why. */
+  readonly kind: "command" | "rollout" | "rotation" | "leftovers" | "volume" | "deploy" | "unknown";
+  /** For people: the command, or what it was doing. */
+  readonly subject: string;
+  /** The command that finishes it, if its arguments are known. */
+  readonly next?: string | undefined;
 }

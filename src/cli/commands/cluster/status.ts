@@ -3,7 +3,6 @@ import { type FirewallFault, machinesIn, type Observed } from "../../../core/obs
 import { closingThem, type Exposure, exposuresOf } from "../../../core/plan/exposure.ts";
 import { healthLine, isHealthy, swarmHealth } from "../../../core/plan/swarm-health.ts";
 import { isEnding } from "../../../core/run/interrupted.ts";
-import type { Leftovers } from "../../../ops/apply/leftovers.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { poll } from "../../../util/async/wait.ts";
 import { BeltError } from "../../../util/errors.ts";
@@ -35,7 +34,7 @@ const electionMs = 3000;
 export const status: CliCommand = {
   usage: "",
   details:
-    "Prints the swarm's health in one line, and counts machines and nodes by status. For a machine that fails, it shows what was measured, the cause if one was found, and the fix. It also reports services with missing replicas, full disks, expiring certificates, an overdue backup, and how to resume an interrupted command or rollout. If the cluster has a balancer, it shows its address, and the health of each target as the balancer sees it.\n\nA machine is active, stopped, creating, removing, failed, silent (it did not answer in time) or missing. A node is ready, down, disconnected or unknown; drained and paused nodes are listed a second time.\n\nThe exit code is 6 if a manager does not answer, a node is not ready, a running machine has not joined, or there is no swarm yet. With --check, every other problem is exit code 6 too, such as a target that fails the balancer's check. With --wait, the exit code is 0 as soon as at least that many machines are active, or nodes are ready.",
+    "Prints the swarm's health in one line, and counts machines and nodes by status. For a machine that fails, it shows what was measured, the cause if one was found, and the fix. It also reports services with missing replicas, full disks, expiring certificates, an overdue backup, and how to resume unfinished work. If the cluster has a balancer, it shows its address, and the health of each target as the balancer sees it.\n\nA machine is active, stopped, creating, removing, failed, silent (it did not answer in time) or missing. A node is ready, down, disconnected or unknown; drained and paused nodes are listed a second time.\n\nThe exit code is 6 if a manager does not answer, a node is not ready, a running machine has not joined, or there is no swarm yet. With --check, every other problem is exit code 6 too, such as a target that fails the balancer's check. With --wait, the exit code is 0 as soon as at least that many machines are active, or nodes are ready.",
   options: [
     {
       flags: "--check",
@@ -75,10 +74,7 @@ export const status: CliCommand = {
         ? await waitForGoals(context, cluster, goals, timeoutMs)
         : await observeSoon(context, cluster, takenDownBy !== undefined);
     const [counts, exposed] = [countAll(observed), exposedIn(cluster, observed)];
-    const [interrupted, rollout] = await Promise.all([
-      cluster.state.interrupted(),
-      cluster.state.unfinishedRollout(observed),
-    ]);
+    const interrupted = await cluster.state.interrupted();
     const health = swarmHealth(observed);
     const isUnformed = health.kind === "none" && hasIdleManagers(observed);
     const isGoing = takenDownBy !== undefined || isEnding(interrupted);
@@ -90,9 +86,9 @@ export const status: CliCommand = {
     if (!context.globals.json) printText(context, `${head}${statusTable(counts, context.io.columns)}${foot}`);
     const isCheck = call.flag("--check");
     const asking = cluster.balancer(context.signal);
-    const [balancer, leftovers, faults, risks, conditions] = await Promise.all([
+    const [balancer, unfinished, faults, risks, conditions] = await Promise.all([
       asking,
-      leftoversIn(context, cluster, observed),
+      cluster.state.unfinished(observed, context.signal),
       cluster.firewallFaults(observed, context.signal),
       warningsOf(cluster, observed, context),
       cluster.health(observed, { allDisks: isCheck, balancer: asking }, context.signal),
@@ -107,8 +103,9 @@ export const status: CliCommand = {
         cluster: cluster.name,
         interrupted: interrupted ? { ...interrupted, next: interrupted.next ?? null } : null,
         takenDownBy: takenDownBy ?? null,
-        rollout: rollout ?? null,
-        leftovers: leftovers ?? null,
+        rollout: unfinished.rollout ?? null,
+        leftovers: unfinished.leftovers ?? null,
+        unfinished: unfinished.work,
         swarm: health,
         statuses: counts,
         ...(extras.length > 0 && { extras }),
@@ -121,11 +118,9 @@ export const status: CliCommand = {
     else if (takenDownBy) {
       say(context, `\`belt down\` run by ${takenDownBy.user} on ${takenDownBy.host} is taking the cluster down.`);
     } else if (isEnding(interrupted)) {
-      const only = { interrupted, rollout: undefined, leftovers: undefined };
-      for (const line of unfinishedLines(only, context.globals.cluster)) say(context, line);
+      for (const line of unfinishedLines({ interrupted, work: [] }, context.globals.cluster)) say(context, line);
     } else {
-      for (const line of unfinishedLines({ interrupted, rollout, leftovers }, context.globals.cluster))
-        say(context, line);
+      for (const line of unfinishedLines(unfinished, context.globals.cluster)) say(context, line);
       const open = exposed.map(({ name, what }) => ({ name, message: `${what}; ${closingThem(cluster.spec)}` }));
       for (const line of faultLines(conditions, context.globals.cluster)) say(context, line);
       for (const line of foldedLines([...open, ...faults.map(faultFound)])) say(context, line);
@@ -142,11 +137,6 @@ export const status: CliCommand = {
 /** Whether the managers' machines exist, but none of them reported a swarm. */
 function hasIdleManagers({ machines, trouble }: Observed): boolean {
   return trouble !== undefined && machines.some(({ role, machine }) => role === "manager" && machine);
-}
-
-/** Errors are ignored here: the health line already reports a manager that does not answer. */
-async function leftoversIn(context: CliContext, cluster: Cluster, observed: Observed): Promise<Leftovers | undefined> {
-  return await cluster.state.leftovers(observed, context.signal).catch(() => void context.signal.throwIfAborted());
 }
 
 /** How many machines or nodes are in one status. */
