@@ -3,6 +3,7 @@ import type { FirewallSpec } from "../providers/firewall-spec.ts";
 import type { HostEntry } from "../providers/hosts.ts";
 import type { DiskSpec } from "../providers/provider-spec.ts";
 import type { BalancerSpec } from "../providers/resources/balancer.ts";
+import type { MachineName } from "../util/names.ts";
 import type { Secret } from "../util/secret.ts";
 import type { HostSpec } from "./schema/host-settings.ts";
 
@@ -20,7 +21,7 @@ export type Availability = "active" | "pause" | "drain";
 
 /** One machine as the cluster file wants it, after ranges, defaults and overrides. */
 export interface MachineSpec {
-  readonly name: string;
+  readonly name: MachineName;
   readonly group: string;
   readonly role: GroupRole;
   readonly provider: string;

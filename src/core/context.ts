@@ -11,6 +11,7 @@ import type { ClusterKeys } from "../state/keys/keys.ts";
 import type { UnlockKeys } from "../state/keys/unlock-keys.ts";
 import type { Vault } from "../state/keys/vault.ts";
 import type { HeldLock } from "../state/lock/cluster-lock.ts";
+import type { MachineName } from "../util/names.ts";
 import type { Fleet } from "./fleet.ts";
 import { settleDefaults } from "./kept-defaults.ts";
 import type { Session, Sessions } from "./sessions.ts";
@@ -93,7 +94,7 @@ export function mayHaveDisks({ spec, journal }: Pick<ClusterContext, "journal" |
 export async function machinesByName(
   context: Pick<ClusterContext, "fleet" | "journal" | "spec" | "id">,
   signal: AbortSignal,
-): Promise<ReadonlyMap<string, Machine>> {
+): Promise<ReadonlyMap<MachineName, Machine>> {
   const machines = await context.fleet.list(providerNames(context.spec), context.id, signal);
   settleDefaults(context, machines);
   // A machine that had no data when it was stopped may have some now, if someone else has started it.

@@ -1,3 +1,4 @@
+import type { MachineName } from "../util/names.ts";
 import type { GivenHost } from "./hosts.ts";
 
 /**
@@ -21,7 +22,7 @@ export interface Endpoint {
 export interface Machine {
   /** The provider's own id, never reused. */
   readonly id: string;
-  readonly name: string;
+  readonly name: MachineName;
   readonly group: string;
   readonly clusterId: string;
   readonly clusterName: string;

@@ -1,3 +1,5 @@
+import type { MachineName } from "../util/names.ts";
+
 /** The phases of a machine: first those of joining the cluster, in order, then those of later changes; the last two remove it. */
 export const phases = [
   "create",
@@ -39,11 +41,11 @@ export type BeltEvent =
       readonly machines: readonly string[];
       readonly source: string;
     }
-  | { readonly event: "phase-started"; readonly at: number; readonly machine: string; readonly phase: Phase }
+  | { readonly event: "phase-started"; readonly at: number; readonly machine: MachineName; readonly phase: Phase }
   | {
       readonly event: "phase-finished";
       readonly at: number;
-      readonly machine: string;
+      readonly machine: MachineName;
       readonly phase: Phase;
       readonly effect: Effect;
       readonly detail?: string;
@@ -51,19 +53,19 @@ export type BeltEvent =
   | {
       readonly event: "phase-failed";
       readonly at: number;
-      readonly machine: string;
+      readonly machine: MachineName;
       readonly phase: Phase;
       readonly code: string;
       readonly message: string;
       readonly hint?: string;
     }
   /** The new state of a machine; emitted when it changes. */
-  | { readonly event: "machine-state"; readonly at: number; readonly machine: string; readonly state: NodeState }
+  | { readonly event: "machine-state"; readonly at: number; readonly machine: MachineName; readonly state: NodeState }
   /** belt is waiting for a slow machine; `owes` completes the sentence "has yet to …", and belt gives up at `until` at the latest. */
   | {
       readonly event: "waiting";
       readonly at: number;
-      readonly machine: string;
+      readonly machine: MachineName;
       readonly owes: string;
       readonly until: number;
     }
@@ -71,14 +73,14 @@ export type BeltEvent =
   | {
       readonly event: "sending";
       readonly at: number;
-      readonly machine: string;
+      readonly machine: MachineName;
       readonly image: string;
       readonly sentBytes: number;
       readonly totalBytes: number;
     }
-  | { readonly event: "machine-ready"; readonly at: number; readonly machine: string }
+  | { readonly event: "machine-ready"; readonly at: number; readonly machine: MachineName }
   /** `released` for a host that existed before the cluster and keeps running. */
-  | { readonly event: "machine-removed"; readonly at: number; readonly machine: string; readonly released?: true }
+  | { readonly event: "machine-removed"; readonly at: number; readonly machine: MachineName; readonly released?: true }
   | { readonly event: "work-started"; readonly at: number; readonly work: string }
   | { readonly event: "work-finished"; readonly at: number; readonly work: string; readonly effect: Effect }
   | { readonly event: "file-changed"; readonly at: number; readonly path: string }
@@ -86,7 +88,7 @@ export type BeltEvent =
   | {
       readonly event: "note";
       readonly at: number;
-      readonly machine?: string;
+      readonly machine?: MachineName;
       readonly message: string;
       readonly about?: "host";
     }

@@ -1,3 +1,4 @@
+import type { HostName, MachineName, NodeId } from "../util/names.ts";
 import type { Secret } from "../util/secret.ts";
 import type { ServiceGoal, TaskDetails } from "./tasks/evidence.ts";
 
@@ -12,7 +13,7 @@ export interface EngineVersion {
 /** The swarm part of `GET /info`. */
 export interface LocalSwarm {
   readonly state: "inactive" | "pending" | "active" | "error" | "locked";
-  readonly nodeId: string;
+  readonly nodeId: NodeId;
   readonly nodeAddress: string;
   readonly isManager: boolean;
   readonly error: string;
@@ -24,7 +25,7 @@ export interface LocalSwarm {
 
 export interface EngineInfo {
   readonly id: string;
-  readonly hostname: string;
+  readonly hostname: HostName;
   readonly version: string;
   readonly swarm: LocalSwarm;
   readonly containersRunning: number;
@@ -52,15 +53,15 @@ export interface Resources {
 
 /** One node as a manager sees it. */
 export interface SwarmNode {
-  readonly id: string;
+  readonly id: NodeId;
   readonly version: number;
   /** When it was last changed, by the leader's clock, in milliseconds since the epoch. */
   readonly updatedMs?: number;
   /** The name in the node's spec, which an update must send back; rarely set, and not the hostname. */
   readonly specName?: string;
-  readonly hostname: string;
+  readonly hostname: HostName;
   /** The name of the cluster's machine that it runs or ran on. May be absent if that is the host name. */
-  readonly machineName?: string;
+  readonly machineName?: MachineName;
   readonly role: "manager" | "worker";
   readonly availability: "active" | "pause" | "drain";
   readonly labels: Readonly<Record<string, string>>;
@@ -83,7 +84,7 @@ export interface SwarmNode {
 
 /** One task that runs on a node, or is about to. */
 export interface SwarmTask {
-  readonly nodeId: string;
+  readonly nodeId: NodeId;
   readonly serviceId: string;
   /** Its place among the replicas; two tasks share it while one replaces the other. 0 for a global service. */
   readonly slot: number;
@@ -155,9 +156,9 @@ export interface SwarmService {
   /** Which of its specs has the note of {@link excludingSpec}: its own, or only the one that a rollback would restore. */
   readonly note: "none" | "current" | "previous";
   /** The host names of the nodes with its data, while it is tied to them because they were stopped. */
-  readonly waitsFor?: readonly string[] | undefined;
+  readonly waitsFor?: readonly HostName[] | undefined;
   /** The machines of those nodes, if they have other names. */
-  readonly waitsForMachines?: readonly string[] | undefined;
+  readonly waitsForMachines?: readonly MachineName[] | undefined;
   /** What the spec mounts in each of its tasks. */
   readonly mounts?: readonly Mount[];
   /** The values of its labels `belt.data`, `belt.data.disposable` and `belt.move`, as written. */
@@ -343,17 +344,17 @@ export type NodeUpdate = Partial<Pick<SwarmNode, "labels" | "availability" | "ro
 export interface EngineNodes {
   list(signal: AbortSignal): Promise<readonly SwarmNode[]>;
   /** `undefined` if the swarm has no such node. */
-  get(nodeId: string, signal: AbortSignal): Promise<SwarmNode | undefined>;
+  get(nodeId: NodeId, signal: AbortSignal): Promise<SwarmNode | undefined>;
   /** @throws BeltError `engine.conflict` if the node was changed since it was read. */
   update(node: SwarmNode, change: NodeUpdate, signal: AbortSignal): Promise<void>;
   /** Also succeeds if the node is already removed. */
-  remove(nodeId: string, force: boolean, signal: AbortSignal): Promise<void>;
+  remove(nodeId: NodeId, force: boolean, signal: AbortSignal): Promise<void>;
 }
 
 /** The swarm's tasks that run, or are about to. Needs a manager. */
 export interface EngineTasks {
   /** Those on one node, or all. */
-  list(nodeId: string | undefined, signal: AbortSignal): Promise<readonly SwarmTask[]>;
+  list(nodeId: NodeId | undefined, signal: AbortSignal): Promise<readonly SwarmTask[]>;
   /** Those of some services, or on some nodes. A manager lists these much sooner than all. */
   listOf(owners: TaskOwners, signal: AbortSignal): Promise<readonly SwarmTask[]>;
   /** How many each node has, by node id, without nodes that have none. */
@@ -423,7 +424,7 @@ export interface ManagerApi extends Pick<Engine, "configs" | "info" | "name" | "
  */
 export interface Engine extends AsyncDisposable {
   /** The machine's name, for messages. */
-  readonly name: string;
+  readonly name: MachineName;
   version(signal: AbortSignal): Promise<EngineVersion>;
   info(signal: AbortSignal): Promise<EngineInfo>;
   readonly swarm: EngineSwarm;

@@ -1,3 +1,4 @@
+import type { NodeId } from "../util/names.ts";
 import type { SwarmNode } from "./engine.ts";
 import { isMember } from "./members.ts";
 
@@ -25,7 +26,7 @@ export function machineOf(node: SwarmNode): string | undefined {
  */
 export function formerNodes(
   nodes: readonly SwarmNode[],
-  now: { readonly machineId: string; readonly nodeId: string; readonly addresses: readonly (string | undefined)[] },
+  now: { readonly machineId: string; readonly nodeId: NodeId; readonly addresses: readonly (string | undefined)[] },
 ): readonly SwarmNode[] {
   return nodes.filter(
     (node) =>

@@ -1,7 +1,7 @@
 import { posix } from "node:path";
 import type { NodeSpec } from "../../config/types.ts";
 import type { SwarmNode, SwarmService, TaskRecord } from "../../swarm/engine.ts";
-import { machineNameOf } from "../../swarm/machine-name.ts";
+import { hostNameOf, machineNameOf } from "../../swarm/machine-name.ts";
 import { tasksOnNode } from "../../swarm/tasks/on-node.ts";
 import { fits, type PlacementNode } from "../../swarm/tasks/placement.ts";
 import { digest } from "../../util/digest.ts";
@@ -174,6 +174,6 @@ export function nodeToBe(
   { name, role, labels, availability }: NodeSpec,
   nodes: readonly SwarmNode[] = [],
 ): PlacementNode {
-  const hostname = nodes.find((node) => machineNameOf(node) === name)?.hostname ?? name;
-  return { id: name, hostname, machineName: name, role, labels, availability, status: "ready" };
+  const hostname = hostNameOf(name, nodes);
+  return { id: String(name), hostname, machineName: name, role, labels, availability, status: "ready" };
 }

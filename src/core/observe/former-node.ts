@@ -4,6 +4,7 @@ import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { machineOf } from "../../swarm/identity.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { BeltError } from "../../util/errors.ts";
+import type { NodeId } from "../../util/names.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import type { ClusterContext } from "../context.ts";
 import { formerIdsOf } from "../plan/owned-labels.ts";
@@ -54,7 +55,7 @@ export function predecessorOf(
 
 /** A service with a constraint on a former id of a node. */
 export interface StalePin {
-  readonly nodeId: string;
+  readonly nodeId: NodeId;
   /** Whether the service cannot run because of it. */
   readonly isStuck: boolean;
   readonly error: BeltError;

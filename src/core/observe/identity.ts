@@ -1,6 +1,7 @@
 import type { Machine } from "../../providers/provider.ts";
 import type { LocalSwarm, SwarmNode } from "../../swarm/engine.ts";
 import { machineOf } from "../../swarm/identity.ts";
+import { hostNameOf } from "../../swarm/machine-name.ts";
 import { isMember } from "../../swarm/members.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
@@ -159,7 +160,7 @@ function hintsIn(nodes: readonly SwarmNode[]): (machine: Machine) => readonly Sw
   const linked = Map.groupBy(nodes, machineOf);
   const written = Map.groupBy(nodes, ({ id }): string | undefined => id);
   const named = Map.groupBy(linked.get(undefined) ?? [], ({ hostname }) => hostname);
-  return ({ id, given, name }) => linked.get(id) ?? written.get(given?.node) ?? named.get(name) ?? [];
+  return ({ id, given, name }) => linked.get(id) ?? written.get(given?.node) ?? named.get(hostNameOf(name)) ?? [];
 }
 
 function addressesOf(node: SwarmNode): readonly string[] {

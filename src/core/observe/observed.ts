@@ -2,11 +2,12 @@ import type { Role } from "../../config/types.ts";
 import type { Machine, Problem } from "../../providers/provider.ts";
 import type { ResourceProblem, ResourceRisk } from "../../providers/resources/resource.ts";
 import type { SwarmNode, SwarmSettings } from "../../swarm/engine.ts";
+import type { MachineName, NodeId } from "../../util/names.ts";
 import type { ChangedResource } from "../plan/planned.ts";
 
 /** One machine joined with its node, as `ls`, `inspect` and `status` show it. */
 export interface MachineView {
-  readonly name: string;
+  readonly name: MachineName;
   readonly group: string;
   readonly role: Role | undefined;
   readonly provider: string;
@@ -72,7 +73,7 @@ export const notAsked = "the swarm was not asked";
 /**
  * The machines that existed at the time, by name. Enough to find a manager to ask: one that has gone since does not answer.
  */
-export function machinesIn({ machines }: Pick<Observed, "machines">): ReadonlyMap<string, Machine> {
+export function machinesIn({ machines }: Pick<Observed, "machines">): ReadonlyMap<MachineName, Machine> {
   return new Map(machines.flatMap(({ name, machine }) => (machine ? [[name, machine] as const] : [])));
 }
 
@@ -110,7 +111,7 @@ export interface WantedMake {
 
 /** The swarm node that a machine's own engine reports; `silent` if it does not answer. */
 export type OwnWord =
-  | { readonly kind: "node"; readonly nodeId: string }
+  | { readonly kind: "node"; readonly nodeId: NodeId }
   | { readonly kind: "none" }
   | {
       readonly kind: "silent";

@@ -1,6 +1,7 @@
 import type { Machine } from "../../providers/provider.ts";
 import { isAlive, isManager } from "../../swarm/members.ts";
 import { BeltError } from "../../util/errors.ts";
+import type { MachineName } from "../../util/names.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { nearestName } from "../../util/text/nearest.ts";
 import type { MachineView, Observed } from "../observe/observed.ts";
@@ -13,7 +14,7 @@ export type PresentView = MachineView & { readonly machine: Machine };
  *
  * @throws BeltError `usage.no-such-machine` naming all missing machines and the nearest existing name.
  */
-export function pickViews(names: readonly string[], views: readonly MachineView[]): readonly PresentView[] {
+export function pickViews(names: readonly MachineName[], views: readonly MachineView[]): readonly PresentView[] {
   const present = views.filter(isPresent);
   const byName = new Map(present.map((view) => [view.name, view]));
   const absent = names.filter((name) => !byName.has(name));
@@ -59,7 +60,7 @@ export function managersInOrder(views: readonly PresentView[]): readonly Present
   return views.filter(isOne).sort((left, right) => rank(left) - rank(right));
 }
 
-function hintFor(name: string, byName: ReadonlyMap<string, unknown>): string {
+function hintFor(name: MachineName, byName: ReadonlyMap<string, unknown>): string {
   if (byName.size === 0) return "There are no machines yet; `belt up` creates those in the cluster file.";
   const near = nearestName(name, [...byName.keys()]);
   return near === undefined ? `Existing machines: ${compressNames(byName.keys())}` : `Did you mean ${near}?`;

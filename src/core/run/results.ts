@@ -1,11 +1,12 @@
 import type { Effect, NodeState, Phase } from "../../state/events.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
+import type { MachineName } from "../../util/names.ts";
 import { type ClusterContext, emit } from "../context.ts";
 import { stateBy } from "../observe/node-state.ts";
 
 /** A machine that could not be brought up: the phase, and the error. */
 export interface MachineFailure {
-  readonly machine: string;
+  readonly machine: MachineName;
   readonly phase: Phase;
   readonly error: BeltError;
 }
@@ -17,7 +18,7 @@ export interface PhaseResult {
 }
 
 /** Returns the error to report for a machine's failure. */
-export type Explain = (machine: string, error: BeltError) => Promise<BeltError>;
+export type Explain = (machine: MachineName, error: BeltError) => Promise<BeltError>;
 
 type Recording = Pick<ClusterContext, "deps" | "journal">;
 
@@ -54,7 +55,7 @@ export class RunResults {
   }
 
   /** Runs one phase of one machine and emits its events. A failure is reported, recorded, and rethrown. */
-  async phase<T extends PhaseResult>(machine: string, phase: Phase, work: () => Promise<T>): Promise<T> {
+  async phase<T extends PhaseResult>(machine: MachineName, phase: Phase, work: () => Promise<T>): Promise<T> {
     const { clock } = this.#context.deps;
     const from = clock.elapsed();
     emit(this.#context, { event: "phase-started", machine, phase });
@@ -79,12 +80,12 @@ export class RunResults {
   }
 
   /** Reports a failure that was found outside of any phase. */
-  async fail(machine: string, phase: Phase, error: unknown): Promise<void> {
+  async fail(machine: MachineName, phase: Phase, error: unknown): Promise<void> {
     await this.phase(machine, phase, () => Promise.reject(error)).catch(() => {});
   }
 
   /** Reports a failure of work on a machine. Unlike {@link fail}, it does not record the machine itself as failed. */
-  report(machine: string, phase: Phase, error: BeltError): void {
+  report(machine: MachineName, phase: Phase, error: BeltError): void {
     this.failures.push({ machine, phase, error });
     this.#failed.add(machine);
     const hint = error.hint === undefined ? {} : { hint: error.hint };
@@ -92,20 +93,20 @@ export class RunResults {
   }
 
   /** Marks a machine as ready, and records in the journal that it has recovered if it had failed before. */
-  async ready(machine: string): Promise<void> {
+  async ready(machine: MachineName): Promise<void> {
     const { journal } = this.#context;
     if (journal.state.failures.has(machine)) await journal.record({ kind: "recovered", machine });
     this.#enter(machine, "ready");
     emit(this.#context, { event: "machine-ready", machine });
   }
 
-  #enter(machine: string, state: NodeState | undefined): void {
+  #enter(machine: MachineName, state: NodeState | undefined): void {
     if (state === undefined || this.#states.get(machine) === state) return;
     this.#states.set(machine, state);
     emit(this.#context, { event: "machine-state", machine, state });
   }
 
-  async #fail(machine: string, phase: Phase, thrown: unknown): Promise<BeltError> {
+  async #fail(machine: MachineName, phase: Phase, thrown: unknown): Promise<BeltError> {
     const error =
       thrown instanceof BeltError
         ? await this.#explain(machine, thrown)

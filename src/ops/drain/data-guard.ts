@@ -34,6 +34,7 @@ import { isOpen } from "../../swarm/tasks/placement.ts";
 import type { Hold } from "../../swarm/tasks/temporary-spec.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
+import type { NodeId } from "../../util/names.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
@@ -410,7 +411,7 @@ function servicesLeaving({ work, targets, returns, removed }: Question) {
   const leaving = new Set(targets.flatMap(({ node }) => node?.id ?? []));
   const endsSwarm = removed && work.nodes.every(({ id }) => leaving.has(id));
   const [stopped, moved] = [new Map<string, Set<string>>(), new Map<string, Set<string>>()];
-  const add = (to: typeof moved, nodeId: string, id: string) => to.set(nodeId, (to.get(nodeId) ?? new Set()).add(id));
+  const add = (to: typeof moved, nodeId: NodeId, id: string) => to.set(nodeId, (to.get(nodeId) ?? new Set()).add(id));
   const movingFrom = movingIn(work);
   // Nodes that return do so one by one, so a task may move to another one of them.
   for (const some of returns ? [...leaving].map((id) => new Set([id])) : [leaving])

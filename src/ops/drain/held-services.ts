@@ -3,7 +3,7 @@ import { diskMountsOf } from "../../core/data/holdings.ts";
 import { nodesByMachine } from "../../core/observe/identity.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode, SwarmService, SwarmTask } from "../../swarm/engine.ts";
-import { machineNameOf } from "../../swarm/machine-name.ts";
+import { awaitedMachines, machineNameOf } from "../../swarm/machine-name.ts";
 import { type Hold, holdingSpec, keepingPrevious, releasedSpec } from "../../swarm/tasks/temporary-spec.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -76,8 +76,8 @@ export async function releaseReturned(context: LiveCluster, manager: Manager, si
   const machines = [...(await machinesByName(context, signal)).values()];
   let homes: readonly Home[] = [];
   const homesOf = ({ waitsFor }: SwarmService) => homes.filter(({ node }) => waitsFor?.includes(node.hostname));
-  const awaitsDisk = ({ waitsFor = [], waitsForMachines = waitsFor }: SwarmService): boolean =>
-    waitsForMachines.some(
+  const awaitsDisk = (service: SwarmService): boolean =>
+    awaitedMachines(service).some(
       (name) => diskMountsOf(context.spec, name).length > 0 && !homes.some(({ node }) => machineNameOf(node) === name),
     );
   let isChanged = false;
@@ -135,14 +135,12 @@ async function isBack(
   return true;
 }
 
-function waitingText(
-  { name, waitsFor = [], waitsForMachines = waitsFor }: SwarmService,
-  homes: readonly Home[],
-): string {
+function waitingText(service: SwarmService, homes: readonly Home[]): string {
+  const { name } = service;
   const off = homes.flatMap(({ machine }) => (machine?.state.kind === "stopped" ? machine.name : []));
   const next =
     off.length > 0
       ? `To bring the service back: ${quoteCommand(["belt", "start", compressNames(off)])}`
       : "Once the service runs there, belt up removes this temporary constraint";
-  return `${name} may start only on ${compressNames(waitsForMachines)}, where its data is. ${next}`;
+  return `${name} may start only on ${compressNames(awaitedMachines(service))}, where its data is. ${next}`;
 }

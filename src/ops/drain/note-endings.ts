@@ -8,6 +8,7 @@ import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { slotOf, type Workload } from "../../swarm/tasks/judge.ts";
 import { tasksOnNode } from "../../swarm/tasks/on-node.ts";
 import { fits } from "../../swarm/tasks/placement.ts";
+import type { NodeId } from "../../util/names.ts";
 
 /** What to note. */
 interface Noting {
@@ -30,7 +31,7 @@ export async function noteEndings(context: EngineContext, noting: Noting, signal
   await judgeServices(context, { ...work, machines, found }, signal);
   const goals = new Map(work.services.map(({ id, goal }) => [id, goal]));
   const stoppingIds = new Set(stopping.map(({ id }) => id));
-  const isStopping = (nodeId: string): boolean => stoppingIds.has(nodeId);
+  const isStopping = (nodeId: NodeId): boolean => stoppingIds.has(nodeId);
   const endingOf = ({ id, serviceId, nodeId, state, isEnding, mayBeLast }: TaskDetails): Ending | undefined => {
     const { isJob = true, kind } = goals.get(serviceId) ?? {};
     const isCut = mayBeLast && !isEnding && state !== "complete" && !isJob && kind !== "run" && isStopping(nodeId);

@@ -1,6 +1,7 @@
 import type { SwarmService, SwarmTask } from "../../swarm/engine.ts";
 import { roomFinder, type SwarmWork, whyNeverTwice } from "../../swarm/tasks/moving.ts";
 import { fits, isOpen, type PlacementNode } from "../../swarm/tasks/placement.ts";
+import type { NodeId } from "../../util/names.ts";
 
 /** One task that should run on another node. */
 export interface Shift {
@@ -98,8 +99,8 @@ function isMovable(service: SwarmService, own: readonly SwarmTask[]): boolean {
 
 /** What is on the nodes after the moves so far: the tasks of a service, all tasks, and the room for more. */
 interface Load {
-  readonly own: (serviceId: string, nodeId: string) => number;
-  readonly all: (nodeId: string) => number;
+  readonly own: (serviceId: string, nodeId: NodeId) => number;
+  readonly all: (nodeId: NodeId) => number;
   readonly room: (node: PlacementNode, service: SwarmService) => number;
 }
 
@@ -113,7 +114,7 @@ interface Move {
 /** The move of one task that makes a service's spread most even; `undefined` if none makes it more even. */
 function bestMove(service: SwarmService, all: readonly PlacementNode[], load: Load): Move | undefined {
   const nodes = all.filter((node) => isOpen(node) && service.constraints.every((one) => fits(one, node)));
-  const own = (nodeId: string): number => load.own(service.id, nodeId);
+  const own = (nodeId: NodeId): number => load.own(service.id, nodeId);
   const branchOf = ({ labels }: PlacementNode, depth = service.spreadOver.length): string =>
     JSON.stringify(service.spreadOver.slice(0, depth).map((label) => labels[label]));
   const inBranch = new Map<string, number>();

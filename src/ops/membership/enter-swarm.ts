@@ -30,7 +30,7 @@ import { type JoinResult, joinSwarm, removeFailedManager } from "../../swarm/joi
 import { applyNodeSettings, hasNodeSettings } from "../../swarm/join/label.ts";
 import { hasExpired } from "../../swarm/join/membership.ts";
 import type { ExpectedNode } from "../../swarm/join/verify.ts";
-import { machineNameOf } from "../../swarm/machine-name.ts";
+import { hostNameOf, machineNameOf } from "../../swarm/machine-name.ts";
 import { election, throughElection } from "../../swarm/managers.ts";
 import { hostAndPort, managementPort } from "../../swarm/ports.ts";
 import type { Mutex } from "../../util/async/concurrency.ts";
@@ -329,7 +329,11 @@ async function label(
     : present && availabilityToSet(node, present);
   // Restore the services first: activating the node would stop tasks that an interrupted command was still moving.
   if (availability === "active" && present?.availability !== "active")
-    await restoreSpecsFor(context, { manager: leader.managers, node: { id: nodeId, hostname: node.name } }, signal);
+    await restoreSpecsFor(
+      context,
+      { manager: leader.managers, node: { id: nodeId, hostname: "", machineName: node.name } },
+      signal,
+    );
   // A node without our label has just joined, and has served nobody.
   if (availability === "drain" && present?.availability !== "drain" && present?.labels[availabilityLabel]) {
     await untilMigrated(context, { manager: leader.managers, nodes: [present] }, signal);
@@ -348,7 +352,7 @@ async function label(
   const ownedLabelKeys = present ? [...keysToDrop(node, present), cordonLabel, stoppedLabel] : [];
   const settings = { machineId, labels, ownedLabelKeys, availability, known: present };
   // The name alone is no reason for an update: the nodes of earlier versions lack it, and are up to date.
-  const needsName = present?.hostname !== node.name || nameLabel in present.labels;
+  const needsName = present?.hostname !== hostNameOf(node.name) || nameLabel in present.labels;
   const named = needsName ? { ...settings, labels: { ...labels, [nameLabel]: node.name } } : settings;
   const apply = () => applyNodeSettings(leader.managers, nodeId, named, signal);
   const isUpToDate = present !== undefined && hasNodeSettings(present, settings);

@@ -14,6 +14,7 @@ import type { Ending } from "../../swarm/tasks/endings.ts";
 import { isShort, type Judged, type Lack, lackingSince, lackText } from "../../swarm/tasks/judge.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
+import type { MachineName, NodeId } from "../../util/names.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { changeEach, isUnfit, pausedAsUnfit, unpaused } from "../drain/move-tasks.ts";
@@ -94,7 +95,7 @@ function faultOn(context: LiveCluster, machine: Machine, signal: AbortSignal): P
 }
 
 /** Checks again those of these machines that count as unhealthy, so that only one that still is goes before all others. */
-export async function recheck(context: LiveCluster, names: readonly string[], signal: AbortSignal): Promise<void> {
+export async function recheck(context: LiveCluster, names: readonly MachineName[], signal: AbortSignal): Promise<void> {
   const marked = names.filter((name) => context.journal.state.lacking.get(name)?.unhealthy);
   const machines = marked.length > 0 ? await machinesByName(context, signal) : undefined;
   const running = marked.flatMap((name) => machines?.get(name) ?? []).filter(({ state }) => state.kind === "running");
@@ -223,8 +224,8 @@ async function checkFailing(context: LiveCluster, { name }: Machine, signal: Abo
 
 /** A machine that was changed, and how long all services must run again, in milliseconds. */
 interface Changed {
-  readonly name: string;
-  readonly nodeId: string | undefined;
+  readonly name: MachineName;
+  readonly nodeId: NodeId | undefined;
   readonly baseline: Baseline;
   readonly holdMs: number;
 }
@@ -282,7 +283,7 @@ export async function untilConverged(
  */
 export async function requireHealthy(
   context: LiveCluster,
-  names: readonly string[],
+  names: readonly MachineName[],
   signal: AbortSignal,
 ): Promise<void> {
   const { lacking } = context.journal.state;

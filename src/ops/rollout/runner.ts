@@ -17,6 +17,7 @@ import { machineNameOf } from "../../swarm/machine-name.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
+import type { MachineName } from "../../util/names.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { bringBackOn } from "../drain/bring-back.ts";
 import { withDataOn } from "../drain/data-guard.ts";
@@ -188,7 +189,7 @@ export class Runner {
    *
    * @param live whether their engines stay as they are, so that there is nothing to undo.
    */
-  async enlist(names: readonly string[], signal: AbortSignal, live?: true): Promise<void> {
+  async enlist(names: readonly MachineName[], signal: AbortSignal, live?: true): Promise<void> {
     await this.#importUnproven(signal);
     const { change: planned, former } = this.#kind;
     const { holdMs, allowDataLoss = false, force, allowBadEngine, copyVolumes, only } = this.#options;
@@ -408,7 +409,7 @@ export class Runner {
   }
 
   /** A machine that does not serve again halts the rollout in any case: the next one may fare the same. */
-  async #putBack(name: string, signal: AbortSignal): Promise<void> {
+  async #putBack(name: MachineName, signal: AbortSignal): Promise<void> {
     const traffic = trafficOf(this.#context);
     const error = traffic?.keepsOut(name) && (await traffic.putBack([name], signal)).get(name);
     if (!error) return;
@@ -437,18 +438,18 @@ export class Runner {
     return this.#options.holdMs ?? spec.groupRollouts?.[group]?.holdMs ?? spec.rollout?.holdMs ?? (isHeld ? holdMs : 0);
   }
 
-  #report(name: string, work: () => Promise<PhaseResult>): Promise<PhaseResult> {
+  #report(name: MachineName, work: () => Promise<PhaseResult>): Promise<PhaseResult> {
     const { phase } = this.#kind;
     return phase ? this.#results.phase(name, phase, work) : work();
   }
 
-  #fail(name: string): (error: unknown) => void {
+  #fail(name: MachineName): (error: unknown) => void {
     return (error) => void this.failed.set(name, error);
   }
 }
 
 /** The names of these machines. */
-export function namesOf(views: readonly { readonly name: string }[]): readonly string[] {
+export function namesOf(views: readonly { readonly name: MachineName }[]): readonly string[] {
   return views.map(({ name }) => name);
 }
 
@@ -462,7 +463,7 @@ function changedSoFar({ journal }: LiveCluster): readonly string[] {
   return [...(lastRollout(journal.state.rollouts)?.done ?? []), ...(earlier?.unfinished.size ? earlier.changed : [])];
 }
 
-function throwGone(name: string): never {
+function throwGone(name: MachineName): never {
   throw new BeltError("machine.missing", `${name} no longer exists, according to its provider`, {
     hint: "The rollout has stopped. To recreate the machine: belt up",
   });
@@ -476,7 +477,7 @@ export async function closeRollout(
   context: LiveCluster,
   kind: ChangeKind,
   signal: AbortSignal,
-  isOver: (name: string) => boolean = () => true,
+  isOver: (name: MachineName) => boolean = () => true,
 ): Promise<void> {
   const { journal } = context;
   const { last, power } = journal.state.rollouts;

@@ -2,7 +2,7 @@ import { type ClusterSpec, isNodeSpec } from "../../config/types.ts";
 import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import { roomIn, usualSize } from "../../core/plan/address-pools.ts";
 import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
-import { machineNameOf } from "../../swarm/machine-name.ts";
+import { hostNameOf, machineNameOf } from "../../swarm/machine-name.ts";
 import {
   constraintsOf,
   fitsOn,
@@ -132,7 +132,7 @@ export function isExpected(
   // A node gets belt's own labels only when it joins.
   const known = constraints.filter((one) => !one.includes("node.labels.belt."));
   return [...machines, ...extras].filter(isNodeSpec).some(({ name, role, labels, availability }) => {
-    const node = { id: "", hostname: name, role, labels, availability, status: "ready" } as const;
+    const node = { id: "", hostname: hostNameOf(name), role, labels, availability, status: "ready" } as const;
     return !joined.has(name) && isOpen(node) && known.every((one) => fits(one, node));
   });
 }

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { sharedRead } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
+import type { NodeId } from "../../util/names.ts";
 import type { EngineNodes, NodeUpdate, SwarmNode } from "../engine.ts";
 import type { EngineCalls } from "./calls.ts";
 import { labels, resources, text, tlsInfo } from "./values.ts";
@@ -10,7 +11,7 @@ export type NameNode = (node: SwarmNode) => SwarmNode;
 
 /** The swarm's nodes, from a manager. */
 export function nodesOf(calls: EngineCalls, named: NameNode = (node) => node): EngineNodes {
-  const at = (nodeId: string) => `/nodes/${encodeURIComponent(nodeId)}`;
+  const at = (nodeId: NodeId) => `/nodes/${encodeURIComponent(nodeId)}`;
   return {
     // Several machines may ask at once, and the list grows with the machines.
     list: sharedRead(async (signal) => (await calls.list("/nodes", nodeSchema, signal)).filter(hasCome).map(named)),

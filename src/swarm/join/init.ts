@@ -1,5 +1,6 @@
 import { poll, type Waiter } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
+import type { NodeId } from "../../util/names.ts";
 import type { Engine, InitRequest, LocalSwarm } from "../engine.ts";
 import { clusterLabel } from "../identity.ts";
 import { membershipOf } from "./membership.ts";
@@ -19,7 +20,7 @@ export interface SwarmInit extends Waiter {
 }
 
 export interface InitResult {
-  readonly nodeId: string;
+  readonly nodeId: NodeId;
   readonly swarmId: string;
   readonly effect: "changed" | "unchanged";
 }

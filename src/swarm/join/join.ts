@@ -1,5 +1,6 @@
 import { poll, type Waiter } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
+import type { NodeId } from "../../util/names.ts";
 import type { Engine, JoinRequest, LocalSwarm, ManagerApi, SwarmNode } from "../engine.ts";
 import { machineOf } from "../identity.ts";
 import { isTransient } from "../managers.ts";
@@ -32,7 +33,7 @@ export interface SwarmJoin extends Waiter {
 }
 
 export interface JoinResult {
-  readonly nodeId: string;
+  readonly nodeId: NodeId;
   readonly effect: "changed" | "unchanged";
   /** The node of an existing member, as a manager has just listed it. */
   readonly node?: SwarmNode | undefined;
@@ -159,7 +160,7 @@ export async function watchJoin(join: WatchedJoin, signal: AbortSignal): Promise
 }
 
 /** An engine that is still joining has no id. */
-async function nodeOf({ managers }: WatchedJoin, nodeId: string, signal: AbortSignal): Promise<SwarmNode | undefined> {
+async function nodeOf({ managers }: WatchedJoin, nodeId: NodeId, signal: AbortSignal): Promise<SwarmNode | undefined> {
   return nodeId === "" ? undefined : await managers.nodes.get(nodeId, signal);
 }
 

@@ -1,4 +1,5 @@
 import { BeltError } from "../../util/errors.ts";
+import type { NodeId } from "../../util/names.ts";
 import { despiteConflicts } from "../conflict.ts";
 import type { Engine, NodeUpdate, SwarmNode } from "../engine.ts";
 import { machineLabel } from "../identity.ts";
@@ -26,7 +27,7 @@ type NodesClient = Pick<Engine, "name" | "nodes">;
  */
 export async function applyNodeSettings(
   manager: NodesClient,
-  nodeId: string,
+  nodeId: NodeId,
   settings: NodeSettings,
   signal: AbortSignal,
 ): Promise<"changed" | "unchanged"> {
@@ -46,7 +47,7 @@ export function hasNodeSettings(node: SwarmNode, settings: NodeSettings): boolea
   return changeFor(node, settings) === undefined;
 }
 
-async function findNode(manager: NodesClient, nodeId: string, signal: AbortSignal): Promise<SwarmNode> {
+async function findNode(manager: NodesClient, nodeId: NodeId, signal: AbortSignal): Promise<SwarmNode> {
   const node = await manager.nodes.get(nodeId, signal);
   if (node === undefined)
     throw new BeltError("engine.missing", `${manager.name}'s swarm has no node ${nodeId}`, {

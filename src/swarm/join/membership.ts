@@ -1,9 +1,10 @@
+import type { NodeId } from "../../util/names.ts";
 import type { LocalSwarm, SwarmNode } from "../engine.ts";
 
 /** The swarm membership of a machine's engine, from the perspective of one swarm. */
 export type Membership =
   | { readonly kind: "none" }
-  | { readonly kind: "member"; readonly nodeId: string }
+  | { readonly kind: "member"; readonly nodeId: NodeId }
   /**
    * Neither in nor out. `joining`: the engine is still trying, or has lost its managers. `failed`: it gave up, or cannot use its
    * swarm state. `dropped`: its managers removed it. In both cases it must leave before it can join again. `locked`: a manager that
@@ -11,7 +12,7 @@ export type Membership =
    */
   | {
       readonly kind: "half-joined";
-      readonly nodeId: string;
+      readonly nodeId: NodeId;
       readonly cause: "joining" | "failed" | "dropped" | "locked";
       readonly reason: string;
     }

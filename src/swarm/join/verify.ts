@@ -1,5 +1,6 @@
 import { poll, type Waiter } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
+import type { NodeId } from "../../util/names.ts";
 import type { Engine, SwarmNode } from "../engine.ts";
 import { isTransient } from "../managers.ts";
 import { isMember } from "../members.ts";
@@ -8,7 +9,7 @@ import { isMember } from "../members.ts";
 export interface ExpectedNode {
   /** The machine's name. */
   readonly name: string;
-  readonly nodeId: string;
+  readonly nodeId: NodeId;
   readonly role: "manager" | "worker";
 }
 

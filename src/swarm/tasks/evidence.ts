@@ -1,3 +1,5 @@
+import type { NodeId } from "../../util/names.ts";
+
 /** What a service's spec asks of its tasks. */
 export interface ServiceGoal {
   readonly isGlobal: boolean;
@@ -26,7 +28,7 @@ export interface TaskDetails {
   readonly id: string;
   readonly serviceId: string;
   /** Empty while it has no node. */
-  readonly nodeId: string;
+  readonly nodeId: NodeId;
   /** 0 for a global service. */
   readonly slot: number;
   readonly state: string;

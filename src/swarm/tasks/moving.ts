@@ -1,6 +1,7 @@
+import type { NodeId } from "../../util/names.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import type { Mount, Resources, SwarmService, SwarmTask } from "../engine.ts";
-import { machineNameOf } from "../machine-name.ts";
+import { awaitedMachines, machineNameOf } from "../machine-name.ts";
 import { tasksOnNode } from "./on-node.ts";
 import { fits, isOpen, type PlacementNode } from "./placement.ts";
 
@@ -100,7 +101,7 @@ export function movingIn(work: SwarmWork): (leaving: ReadonlySet<string>) => rea
       const moving = ofService.get(service.id);
       if (!moving) return [];
       const running = byService.get(service.id) ?? [];
-      const nodes = moving.map(({ nodeId }) => byId.get(nodeId) ?? { hostname: nodeId });
+      const nodes = moving.map(({ nodeId }) => byId.get(nodeId) ?? { hostname: String(nodeId) });
       const names = [...new Set(nodes.map(({ hostname }) => hostname))];
       const machines = [...new Set(nodes.map(machineNameOf))];
       const one = { service, running, moving, names, machines, fitting: fittingOf(service.constraints) };
@@ -132,7 +133,7 @@ function hindranceOf(
   if (fitting.length === 0)
     return constraints.length > 0 ? `no other node satisfies ${constraints.join(", ")}` : "no other node accepts tasks";
   if (volumes.length > 0 && service.dataLabel !== "disposable") return `it keeps data there: ${volumes.join(", ")}`;
-  if (service.waitsFor) return `it keeps data on ${(service.waitsForMachines ?? service.waitsFor).join(", ")}`;
+  if (service.waitsFor) return `it keeps data on ${awaitedMachines(service).join(", ")}`;
   if (whyNeverTwice(service)) return whyNeverTwice(service);
   if (service.update === "paused") return "its last update failed and is paused";
   const { nanoCpus, memoryBytes } = service.reserves;
@@ -149,7 +150,7 @@ function hindranceOf(
 /** {@link roomOn} for many questions, each of which reads only its own node's tasks and their services. */
 export function roomFinder(
   all: readonly SwarmService[],
-  tasksOn: (nodeId: string) => readonly Pick<SwarmTask, "nodeId" | "serviceId">[],
+  tasksOn: (nodeId: NodeId) => readonly Pick<SwarmTask, "nodeId" | "serviceId">[],
 ): (node: PlacementNode, service: SwarmService) => number {
   const byId = new Map(all.map((service) => [service.id, service]));
   return (node, service) => {

@@ -1,3 +1,4 @@
+import type { MachineName } from "../names.ts";
 import { RangeFault } from "./fault.ts";
 import { type Item, type NumberRun, type Part, readItems } from "./grammar.ts";
 import { naturalCompare } from "./natural-compare.ts";
@@ -78,7 +79,7 @@ export function parseNewArgument(text: string): string[] {
  * The inverse of {@link parseRange}: these names in short form, in natural order, separated by commas without spaces, such as
  * `mg[0:2],node[1,3,7:9]`. Padding is kept and products are folded (`r[1:2]n[1:3]`).
  */
-export function compressNames(names: Iterable<string>): string {
+export function compressNames(names: Iterable<MachineName>): string {
   const sorted = [...new Set(names)].sort(naturalCompare);
   let rows: readonly Row[] = sorted.map((name) => name.split(NUMBER));
   const widest = rows.reduce((most, row) => Math.max(most, row.length), 0);

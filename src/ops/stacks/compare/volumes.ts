@@ -3,7 +3,7 @@ import { movedLabel } from "../../../core/data/holdings.ts";
 import { isSourceOf, type SpecMount } from "../../../core/data/mounts.ts";
 import { usualRoot } from "../../../core/hosts/swarm-state.ts";
 import type { EngineVolume, SwarmNode } from "../../../swarm/engine.ts";
-import { machineNameOf } from "../../../swarm/machine-name.ts";
+import { hostNameOf } from "../../../swarm/machine-name.ts";
 import { modeOf, stackLabel } from "../../../swarm/stacks/spec.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
@@ -65,7 +65,7 @@ async function compareVolume(
   const markers = copies.filter(({ volume }) => movedLabel in volume.labels);
   const [to] = markers.map(({ volume }) => volume.labels[movedLabel]);
   if (to !== undefined) {
-    const hostname = all.find((node) => machineNameOf(node) === to)?.hostname ?? to;
+    const hostname = hostNameOf(to, all);
     const former = markers.map(({ node }) => node);
     return [
       {
