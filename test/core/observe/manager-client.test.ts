@@ -83,15 +83,17 @@ it("waits for an election, unless the caller must not", async () => {
 it("reports a conflict if it repeats a write that had arrived", async () => {
   const { context, engines, machines } = scene();
   const manager = await managerAmong(context, machines, "", signal);
-  const { configs } = engines.get(manager.name);
-  const { create } = configs;
-  configs.create = async (...args) => {
-    await create(...args);
-    throw new BeltError("engine.unreachable", "the reply was lost");
-  };
-  const config = { name: "one", labels: { own: "" }, data: Buffer.from("1") };
-  await expect(manager.configs.create(config, signal)).rejects.toMatchObject({ code: "engine.conflict" });
-  expect(await manager.configs.list("own", signal)).toHaveLength(1);
+  const names = new Set(["old"]);
+  for (const engine of engines.values()) {
+    const create = async ({ name }) => {
+      if (names.has(name)) throw engine.refuses("POST /configs/create", `config ${name} already exists`, 409);
+      names.add(name);
+      throw new BeltError("engine.unreachable", "the reply was lost");
+    };
+    engine.configs = { create };
+  }
+  await expect(manager.configs.create({ name: "new" }, signal)).rejects.toMatchObject({ code: "engine.conflict" });
+  await expect(manager.configs.create({ name: "old" }, signal)).rejects.toMatchObject({ code: "engine.refused" });
 });
 
 it("never moves on to the manager of another swarm", async () => {

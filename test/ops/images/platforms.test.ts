@@ -71,7 +71,7 @@ async function open(local: Omit<LocalStore, "name">, processors = ["amd64"]) {
     stack: { push: true },
     converted: { objects: [{ kind: "service", spec }], credentials: [] },
     live: { services: new Map() },
-    managers: { observed: { machines }, call: (_, work) => work(sessions[0]) },
+    managers: { observed: { machines }, calls: sessions[0].calls, withoutWaiting: sessions[0] },
   };
   return {
     laptop,

@@ -34,7 +34,7 @@ function check(
     nodesOf: () => on,
   };
   const engine = { swarm: { inspect: async () => ({ settings: { subnetSize } }) } };
-  const managers = { observed: { nodes }, call: (_, work) => work({ engine }) };
+  const managers = { observed: { nodes }, ...engine };
   return misfitsOf(
     { machines: [], swarm: { addressPools: [] }, ...cluster },
     { plan, managers },

@@ -44,7 +44,7 @@ async function select(...names) {
   };
   const manager = openCalls({ name: "mg1", dial: daemon.dial, clock: new FakeClock() });
   await using _ = manager.calls;
-  return await selectTasks({ observed, manager }, names, signal);
+  return await selectTasks({ observed, ...manager.engine, calls: manager.calls }, names, signal);
 }
 
 const ids = (found) => found.map(({ id }) => id).join(" ");
