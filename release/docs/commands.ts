@@ -39,8 +39,14 @@ ${optionsTable(leadingOptions)}
 ## Dry runs
 
 Every command that changes something takes \`--dry-run\`, except \`ssh\`, \`exec\` and \`docker\`, which run commands of your own. A dry run asks
-no question, takes no lock, and ends before the first change. If the quorum guard or the data guard would refuse the command, the dry run fails in the
-same way; those of \`up\`, \`stack deploy\` and \`stack rollback\` print the refusal and exit with 0. With \`--json\` it prints one document: the
+no question. It runs the command with read-only access and ends at the first change, which \`--debug\` names. Up to there it fails as the
+command would, with the same message and exit code; those of \`up\`, \`stack deploy\` and \`stack rollback\` print the refusal and exit with 0.
+It takes no lock and ignores those of other commands, and it previews an upgrade outside \`rollout.window\` too.
+
+A dry run installs nothing, so it cannot list volume backups until a machine has restic. It still refreshes apt's lists to plan an upgrade,
+runs the temporary probes that diagnose a fault, and leaves a log if it fails.
+
+With \`--json\` it prints one document: the
 command's own plan if it has one, else \`{"version": 1, "dryRun": true, "would": …, "details": […]}\`.
 
 ## Exit codes

@@ -7,6 +7,7 @@ import { accessOn } from "../ops/access/access.ts";
 import { keysAtRest } from "../ops/access/keys-at-rest.ts";
 import { backupsOn } from "../ops/backup/backups.ts";
 import { rotationOn } from "../ops/rotate/rotation.ts";
+import { inspecting } from "../util/read-only.ts";
 import { approvalOf } from "./approvals.ts";
 import { cacheOn } from "./cache.ts";
 import { fileOn } from "./file.ts";
@@ -96,16 +97,20 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"], op
         : cache.observe(true, signal, { waitsForElection: patient, need: inspect ? "all" : undefined });
       // The loss of fault tolerance is a question, which is in `disturbs`.
       const approval = approvalOf({ ...overrides, acceptNoSpare: true });
-      const { plan, readings } = await planFor(desired, observed, { checked, inspect, only, approval }, signal);
+      const { plan, readings } = await inspecting(() =>
+        planFor(desired, observed, { checked, inspect, only, approval }, signal),
+      );
       cache.keep(observed, readings);
       return plan;
     },
     blockers: async (observed, signal) =>
       (await import("../ops/apply/plan-for.ts")).blockersIn(context, observed, approvalOf({}), signal),
-    planRecovery: async (givenUp, signal) =>
-      (await import("../ops/recovery/plan-recovery.ts")).planRecovery(context, new Set(givenUp), signal),
-    planScale: async (targets, signal) =>
-      (await import("../ops/apply/scale-plan.ts")).planScale(context, targets, signal),
+    planRecovery: (givenUp, signal) =>
+      inspecting(async () =>
+        (await import("../ops/recovery/plan-recovery.ts")).planRecovery(context, new Set(givenUp), signal),
+      ),
+    planScale: (targets, signal) =>
+      inspecting(async () => (await import("../ops/apply/scale-plan.ts")).planScale(context, targets, signal)),
     up: async ({ file, followsPlan, onlyAdds, only: selected, replacesRevision, ...consent }, outer) => {
       const approval = approvalOf(consent);
       const only = consent.agreed?.only ?? selected;

@@ -14,6 +14,7 @@ import type { NodeState } from "../state/events.ts";
 import type { LastFailure } from "../state/journal/state.ts";
 import type { Outcome } from "../state/result.ts";
 import type { Engine } from "../swarm/engine.ts";
+import { inspecting } from "../util/read-only.ts";
 import { approvalOf } from "./approvals.ts";
 import type { ObservationCache } from "./cache.ts";
 
@@ -142,8 +143,8 @@ export function machinesOn(context: ClusterContext, { find }: ObservationCache):
         async ({ signal }) =>
           (await upgrades()).upgradeMachines(requireFresh(context), { ...cautious, ...options, names }, signal),
       ),
-    planUpgrade: async (names, options, signal) =>
-      (await upgrades()).planUpgrade(requireFresh(context), { ...options, names }, signal),
+    planUpgrade: (names, options, signal) =>
+      inspecting(async () => (await upgrades()).planUpgrade(requireFresh(context), { ...options, names }, signal)),
     power: (names, { action, ...options }, outer) =>
       underLock(
         context,

@@ -4,6 +4,7 @@ import type { DataLossConsent } from "../core/run/overrides.ts";
 import { underLock, type Work } from "../core/run/under-lock.ts";
 import type { StackDiff, StackFiles, StackOptions, StackSummary } from "../ops/stacks/types.ts";
 import type { Outcome } from "../state/result.ts";
+import { inspecting } from "../util/read-only.ts";
 
 /** The swarm's stacks. Compose files are read by the docker client of this host. */
 export interface Stacks {
@@ -50,7 +51,8 @@ export function stacksOn(context: ClusterContext): Stacks {
       locked("deploy", outer, async ({ signal, aside }) =>
         (await deploying()).deployStack(requireFresh(context), { ...stack, ...options, aside }, signal),
       ),
-    diff: async (stack, signal) => (await deploying()).diffStack(requireFresh(context), stack, signal),
+    diff: (stack, signal) =>
+      inspecting(async () => (await deploying()).diffStack(requireFresh(context), stack, signal)),
     list: async (signal) => (await import("../ops/stacks/list.ts")).listStacks(context, signal),
     rollback: (name, options, outer) =>
       locked("rollback", outer, async ({ signal, aside }) =>

@@ -11,6 +11,7 @@ import { Watcher, type WatchOptions } from "../ops/watch/watcher.ts";
 import { requireAuthority } from "../state/keys/keys.ts";
 import { BeltError } from "../util/errors.ts";
 import { serveText } from "../util/net/serve-text.ts";
+import { inspecting } from "../util/read-only.ts";
 import { storeOf } from "./backup-store.ts";
 import { health } from "./health.ts";
 import { installingOn, type WatchInstalling } from "./watch-install.ts";
@@ -114,7 +115,7 @@ export function watchOn(context: ClusterContext, openAs: OpenAs): Watch {
       const { metrics } = options;
       using _served =
         metrics === undefined ? undefined : await serveText(metrics, "/metrics", () => watcher.metrics.text(spec.name));
-      await watcher.run(signal);
+      await (options.dryRun ? inspecting(() => watcher.run(signal)) : watcher.run(signal));
     },
     status: async (signal) => {
       const { engine, revision } = await change(() => ({}), signal);

@@ -4,6 +4,7 @@ import type { TrustFolder } from "../state/home/foreign.ts";
 import type { Home } from "../state/home/home.ts";
 import type { Trust } from "../state/offered-provider.ts";
 import { once } from "../util/async/concurrency.ts";
+import { guardCommand } from "../util/read-only.ts";
 import type { ClusterOpener, Description, Workspace } from "./workspace.ts";
 
 /** The parts with outside effects. */
@@ -37,7 +38,12 @@ export function workspaceOn(
     const { pluginSource } = await import("../core/plugins/plugin-source.ts");
     const { folderStore } = await import("../state/folder-store.ts");
     const plugins = pluginSource({ home, clock: surroundings.clock, trust });
-    return { ...surroundings, ...(await parts()), ...prompts, plugins, store: folderStore, emit };
+    const outside = await parts();
+    const run: Parts["run"] = async (argv, options) => {
+      guardCommand(`run ${argv[0]}`);
+      return await outside.run(argv, options);
+    };
+    return { ...surroundings, ...outside, ...prompts, run, plugins, store: folderStore, emit };
   };
   const hosts = () => import("./hosts.ts");
   const providers = () => import("./providers.ts");

@@ -122,6 +122,8 @@ export interface CliContext {
   readonly signal: AbortSignal;
   /** Whether the last of the JSON lines was printed: nothing may follow it, not even an error. */
   readonly jsonEnd: { isPrinted: boolean };
+  /** In a dry run, what is printed at its end: see `wouldDo`. */
+  readonly dryRunResult?: { would?: string | ((context: CliContext) => void) };
   /** Takes messages for the user, if standard error is for the lines of the log. */
   readonly say?: (text: string) => void;
   /** Ends the lines that say what a silent command waits for: something else has the output from now on. */

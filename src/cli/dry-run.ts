@@ -1,43 +1,70 @@
-import type { CliContext } from "./context.ts";
+import { BeltError, messageOf } from "../util/errors.ts";
+import { guardChange, guardCommand, guardWrite, readOnly } from "../util/read-only.ts";
+import type { CliContext, Host } from "./context.ts";
 import { exitCodes } from "./exit-code.ts";
 import { printJson, printText, say } from "./output.ts";
 
-/** Unwinds a command from the point of its first change, so that nothing after that point can run. */
-export class DryRunEnd extends Error {
-  /** What the command would do, as the end of a sentence: "remove node2". */
-  readonly would: string;
-
-  constructor(would: string) {
-    super(`a dry run would ${would}`);
-    this.would = would;
-  }
-}
-
 /**
- * With `--dry-run`, ends the command here. A command calls this right before its first change.
+ * Sets the result of a dry run. The command goes on, and ends at its first change.
  *
- * @param check throws what the change itself would refuse; it is called only in a dry run.
+ * @param would the end of a sentence, such as "remove node2"; or a function that prints the command's own plan.
  */
-export async function endIfDryRun(context: CliContext, would: string, check?: () => Promise<unknown>): Promise<void> {
-  if (!context.globals.dryRun) return;
-  await check?.();
-  throw new DryRunEnd(would);
+export function wouldDo({ dryRunResult }: CliContext, would: string | ((context: CliContext) => void)): void {
+  if (dryRunResult) dryRunResult.would = would;
 }
 
-/** Runs a command with `--dry-run`, and prints where it ended. A command that prints a plan of its own simply returns. */
+/** Ends a dry run that has met no change, before the command reports a success. */
+export function endIfDryRun(context: CliContext, would?: string): void {
+  if (would !== undefined) wouldDo(context, would);
+  guardChange("finish");
+}
+
+/** Runs a command read-only, and prints what it would do. A command that only prints a plan simply returns. */
 export async function runDry(outer: CliContext, run: (context: CliContext) => Promise<number>): Promise<number> {
+  const stop = new AbortController();
   const details: string[] = [];
-  const keep = (text: string): void => {
-    details.push(text);
-    say(outer, text);
+  const dryRunResult: CliContext["dryRunResult"] = {};
+  const context: CliContext = {
+    ...outer,
+    dryRunResult,
+    io: Object.create(outer.io, { host: { value: guardedHost(outer.io.host) } }),
+    signal: AbortSignal.any([outer.signal, stop.signal]),
+    say: (text) => {
+      if (stop.signal.aborted) return; // the operation believes that it was interrupted
+      details.push(text);
+      say(outer, text);
+    },
   };
   try {
-    return await run({ ...outer, say: keep });
+    const code = await readOnly(stop, () => run(context));
+    if (!stop.signal.aborted) return code;
   } catch (error) {
-    if (!(error instanceof DryRunEnd)) throw error;
-    if (outer.globals.json) printJson(outer, { dryRun: true, would: error.would, details });
-    else printText(outer, `Would ${error.would}.`);
-    say(outer, "Dry run: nothing was changed.");
-    return exitCodes.done;
+    if (!stop.signal.aborted) throw error;
   }
+  const { would } = dryRunResult;
+  if (would === undefined) throw new BeltError("internal", `${messageOf(stop.signal.reason)}; nothing was changed`);
+  if (outer.globals.debug) say(outer, messageOf(stop.signal.reason));
+  if (typeof would === "function") would(outer);
+  else if (outer.globals.json) printJson(outer, { dryRun: true, would, details });
+  else printText(outer, `Would ${would}.`);
+  if (typeof would === "string") say(outer, "Dry run: nothing was changed.");
+  return exitCodes.done;
+}
+
+function guardedHost(host: Host): Host {
+  return {
+    ...host,
+    writeFile: async (file, ...rest) => {
+      guardWrite(file);
+      await host.writeFile(file, ...rest);
+    },
+    runAttached: async (argv, env) => {
+      guardCommand(`run ${argv[0]}`);
+      return await host.runAttached(argv, env);
+    },
+    runStreaming: async (argv, ...rest) => {
+      guardCommand(`run ${argv[0]}`);
+      return await host.runStreaming(argv, ...rest);
+    },
+  };
 }

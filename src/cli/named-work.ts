@@ -8,7 +8,7 @@ import type { Announcement } from "./announcement.ts";
 import { count } from "./arguments/units.ts";
 import { selectNames } from "./arguments/values.ts";
 import type { CliContext } from "./context.ts";
-import { endIfDryRun } from "./dry-run.ts";
+import { wouldDo } from "./dry-run.ts";
 import { exitCodes } from "./exit-code.ts";
 import { say } from "./output.ts";
 import { type Performed, perform } from "./perform.ts";
@@ -24,8 +24,6 @@ export interface NamedWork {
   readonly doing: string;
   /** The same for a dry run: "drain". */
   readonly would: string;
-  /** For a dry run: throws what the work would refuse, besides the quorum guard. */
-  check?(cluster: Cluster, names: readonly string[]): Promise<unknown>;
   /** What the quorum guard checks beforehand: the user decides on changes after which no manager may fail. */
   readonly guard?: JudgedChange;
   /** Asks any further questions once the machines are known, after it printed the announcement; `false` if the user does not agree. */
@@ -46,12 +44,12 @@ export async function workOnNamed(context: CliContext, work: NamedWork): Promise
     const ranges = work.ranges.length > 0 ? work.ranges : (work.unnamed?.(cluster) ?? []);
     const names = await selectNames(cluster, ranges, context.signal);
     const machines = `${count(names.length, "machine")} of cluster ${cluster.name}: ${names.join(" ")}`;
+    wouldDo(context, `${work.would} ${machines}`);
     if (!context.globals.dryRun) intro.add(`${work.doing} ${machines}`);
     intro.add(...((await work.foresee?.(cluster, names)) ?? []));
     if (work.movesTasks) intro.add(...(await shortageLines(context, cluster, { names, emit: intro.emit })));
     const agreed = work.agree === undefined || (await work.agree(cluster, names, intro));
     const accepted = agreed && (await settleGuard(context, cluster, names, work.guard, intro));
-    await endIfDryRun(context, `${work.would} ${machines}`, async () => work.check?.(cluster, names));
     return accepted ? await work.run(cluster, names, accepted) : exitCodes.declined;
   });
 }
@@ -86,7 +84,6 @@ export async function settleGuard(
 ): Promise<Accepted | undefined> {
   if (guard === undefined) return { acceptNoSpare: false };
   const report = await cluster.nodes.judge(names, guard, context.signal);
-  if (context.globals.dryRun) (await import("../core/plan/guards.ts")).enforce(report, true);
   intro.add(...guardLines(report));
   if (report.verdict === "ask") intro.print();
   return (await acceptNoSpare(context, report)) ? acceptedBy(report) : undefined;

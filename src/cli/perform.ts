@@ -4,9 +4,12 @@ import type { Outcome } from "../state/result.ts";
 import { type Announcement, announcement } from "./announcement.ts";
 import type { CliContext } from "./context.ts";
 import { followManager } from "./docker/context.ts";
+import { endIfDryRun } from "./dry-run.ts";
 import { exitCodeOfOutcome, exitCodes } from "./exit-code.ts";
 import { forCluster } from "./for-cluster.ts";
 import { clusterName } from "./open-cluster.ts";
+import { printJson } from "./output.ts";
+import { errorJson } from "./render/error.ts";
 import { openProgress } from "./render/progress/progress.ts";
 import type { Ending } from "./render/progress/renderer.ts";
 import { renderFailures, renderSummary, type SummaryTexts } from "./render/summary.ts";
@@ -31,6 +34,7 @@ export async function perform(
   on?: string | Description,
 ): Promise<number> {
   const { library } = context;
+  const { dryRun } = context.globals;
   const target = on ?? (await clusterName(context));
   const progress = openProgress(context, context.globals.traceFile);
   const intro = announcement(context, progress.emit);
@@ -42,7 +46,9 @@ export async function perform(
     result = await work(cluster, intro);
     if (typeof result !== "number") {
       intro.print();
-      if (!result.isGone) await followManager(context, cluster);
+      if (result.outcome.failures.length === 0) endIfDryRun(context);
+      if (dryRun) context.signal.throwIfAborted();
+      else if (!result.isGone) await followManager(context, cluster);
     }
   } catch (error) {
     await progress.close({ kind: "threw", error: context.signal.aborted ? context.signal.reason : error });
@@ -52,10 +58,11 @@ export async function perform(
   if (typeof result === "number") return result;
   const { json, debug, cluster, log } = context.globals;
   const texts = { ...result, waitedMs: context.io.waitedMs(), width: context.io.columns };
-  if (!json) context.io.stdout.write(renderSummary(result.outcome, texts, context.paint.stdout, cluster));
+  if (dryRun && json) printJson(context, { error: errorJson(result.outcome.failures[0]?.error) });
+  if (!dryRun && !json) context.io.stdout.write(renderSummary(result.outcome, texts, context.paint.stdout, cluster));
   const width = context.io.screen?.drawn.columns;
   const failures = renderFailures(result.outcome, { paint: context.paint.stderr, debug, cluster, width });
-  const more = `${context.paint.stderr("cyan", "more:")} ${forCluster("belt report", cluster)}\n`;
+  const more = dryRun ? "" : `${context.paint.stderr("cyan", "more:")} ${forCluster("belt report", cluster)}\n`;
   if (failures !== "" && log === undefined) context.io.stderr.write(`${failures}${more}`); // else the log's lines have them
   return exitCodeOfOutcome(result.outcome);
 }

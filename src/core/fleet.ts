@@ -3,6 +3,7 @@ import type { ProviderRegistry } from "../state/dependencies.ts";
 import type { Emit } from "../state/events.ts";
 import { Gathering } from "../util/async/concurrency.ts";
 import { BeltError } from "../util/errors.ts";
+import { guardMethods, inspecting } from "../util/read-only.ts";
 import { NodeNames } from "./node-names.ts";
 
 /** An open provider, and its plugin. */
@@ -26,6 +27,12 @@ interface Lookup {
   readonly signal: AbortSignal;
   seen?: Machine;
 }
+
+/** The methods of providers, and of their resources and drivers, that a dry run may call. */
+const readingMethods = [
+  ...["check", "advise", "list", "imageId", "clusters", "published", "inspect", "price", "hourly", "read", "follow"],
+  ...["fit", "find", "targets", "states", "placeBeside", Symbol.asyncDispose],
+];
 
 /** The providers of one cluster, each opened once, at first use. */
 export class Fleet implements AsyncDisposable {
@@ -110,7 +117,8 @@ export class Fleet implements AsyncDisposable {
     const cluster = this.#clusterFor?.(name);
     const { emit, clock } = this.#context;
     const note = (message: string): void => emit({ event: "note", at: clock.now(), message });
-    return { plugin, provider: await plugin.open({ ...this.#context, note, ...(cluster ? { cluster } : {}) }) };
+    const provider = await inspecting(() => plugin.open({ ...this.#context, note, ...(cluster ? { cluster } : {}) }));
+    return { plugin, provider: guardMethods(provider, readingMethods) };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

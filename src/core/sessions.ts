@@ -14,6 +14,7 @@ import type { NameNode } from "../swarm/api/nodes.ts";
 import type { Engine } from "../swarm/engine.ts";
 import type { Clock } from "../util/async/clock.ts";
 import { BeltError } from "../util/errors.ts";
+import { guardChange, guardCommand, isReadOnly } from "../util/read-only.ts";
 import type { Secret } from "../util/secret.ts";
 import { addressFromHere, jumpTo } from "./machine-address.ts";
 import { Setbacks } from "./setbacks.ts";
@@ -113,6 +114,34 @@ const mostStreams = { root: 32, others: 4 };
 const redialMs = 2500;
 /** How long to dial a machine whose connection was closed to make room. */
 const wakeMs = 20_000;
+
+/** In a dry run, a connection runs only commands that are declared to read. Engine calls have a guard of their own. */
+function guarded(connection: Connection): Connection {
+  if (!isReadOnly()) return connection;
+  const { name, user, address, hostKey, otherKey, lost } = connection;
+  return {
+    name,
+    user,
+    address,
+    hostKey,
+    otherKey,
+    ...(lost && { lost }),
+    exec: async (argv, options) => {
+      guardCommand(`run ${argv[0]} on ${name}`);
+      return await connection.exec(argv, options);
+    },
+    writeFile: async (path, ...rest) => {
+      guardChange(`write ${path} on ${name}`);
+      await connection.writeFile(path, ...rest);
+    },
+    terminal: async (...args) => {
+      guardChange(`open a terminal on ${name}`);
+      return await connection.terminal(...args);
+    },
+    openSocket: (path, signal) => connection.openSocket(path, signal),
+    [Symbol.asyncDispose]: () => connection[Symbol.asyncDispose](),
+  };
+}
 
 /** One shared connection per machine, opened at first use. One that fails or dies is forgotten, so a later use dials again. */
 export class Sessions implements AsyncDisposable {
@@ -282,7 +311,8 @@ export class Sessions implements AsyncDisposable {
       throw new BeltError("machine.stopped", `${machine.name} is stopped`, {
         hint: `Start it: belt start ${machine.name}`,
       });
-    const attempt = (dial: () => Promise<Connection>) => this.#setbacks.attempt(machine, deadlineMs, signal, dial);
+    const attempt = (dial: () => Promise<Connection>) =>
+      this.#setbacks.attempt(machine, deadlineMs, signal, dial).then(guarded);
     const { given } = machine;
     if (given && !given.taken) return await attempt(() => this.#options.asOperator(machine, given.way, signal));
     if (!address) throw new BeltError("machine.missing", `${machine.name} has no address yet`, { retryable: true });

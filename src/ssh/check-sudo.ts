@@ -1,4 +1,5 @@
 import { BeltError, isBeltError } from "../util/errors.ts";
+import { inspecting } from "../util/read-only.ts";
 import type { Connection } from "./connection.ts";
 
 type Host = Pick<Connection, "name" | "user" | "exec">;
@@ -11,7 +12,9 @@ type Host = Pick<Connection, "name" | "user" | "exec">;
 export async function checkSudo(connection: Host, signal: AbortSignal): Promise<void> {
   const { name, user } = connection;
   try {
-    const result = await connection.exec(["true"], { signal, sudo: true, deadlineMs: 15_000, mayWaitLonger: true });
+    const result = await inspecting(() =>
+      connection.exec(["true"], { signal, sudo: true, deadlineMs: 15_000, mayWaitLonger: true }),
+    );
     if (result.code !== 0) throw sudoRefused(connection, result.code, result.stderr);
   } catch (error) {
     if (!isBeltError(error, "ssh.deadline")) throw error;

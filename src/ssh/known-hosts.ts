@@ -2,6 +2,7 @@ import { type Clock, systemClock } from "../util/async/clock.ts";
 import { Gathering } from "../util/async/concurrency.ts";
 import { BeltError } from "../util/errors.ts";
 import { fileVersion, readTextIfThere, writeFileAtomic } from "../util/fs/files.ts";
+import { isReadOnly } from "../util/read-only.ts";
 import { parsePublicKey, publicKeyLine } from "./public-key.ts";
 
 /**
@@ -67,11 +68,11 @@ export function openKnownHosts(file: string, clock: Clock = systemClock): KnownH
     if (entries.size === 0) return;
     const after = [...without(lines, entries), ...[...entries.values()].flat()];
     const text = textOf(after);
-    await writeFileAtomic(file, text, 0o600);
+    if (!isReadOnly()) await writeFileAtomic(file, text, 0o600); // a dry run keeps its pins in memory
     const version = await fileVersion(file);
     for (const [alias, own] of entries) byAlias.set(alias, own);
     // Another process may have replaced it since.
-    known = (await readTextIfThere(file)) === text ? { lines: after, byAlias, version } : undefined;
+    known = isReadOnly() || (await readTextIfThere(file)) === text ? { lines: after, byAlias, version } : undefined;
     reading = undefined; // it may have started before the change
   };
   const changes = new Gathering(save, async () => {

@@ -1,4 +1,5 @@
 import { BeltError } from "../util/errors.ts";
+import { guardChange } from "../util/read-only.ts";
 import type { Connection, ExecResult } from "./connection.ts";
 
 /**
@@ -51,6 +52,7 @@ export async function writeFile(
   file: FileToWrite,
   signal: AbortSignal,
 ): Promise<void> {
+  guardChange(`write ${file.path} on ${host.name}`);
   const { argv, stdin } = writeCommand(file);
   const deadlineMs = 60_000 + stdin.length / 50; // enough for a slow line of 50 kB/s
   const result = await host.exec(argv, { signal, sudo: true, stdin, deadlineMs });

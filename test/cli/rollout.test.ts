@@ -5,6 +5,7 @@ import { withRolloutKinds } from "../../src/state/journal/older-rollouts.ts";
 import type { JournalRecord } from "../../src/state/journal/records.ts";
 import { noRollouts } from "../../src/state/journal/rollout-value.ts";
 import { JournalFold } from "../../src/state/journal/state.ts";
+import { guardChange } from "../../src/util/read-only.ts";
 import { anOutcome, belt, type ClusterChange, fakeCluster, libraryOf } from "./fakes.ts";
 
 const at = "2026-12-17T06:30:00.000Z";
@@ -190,6 +191,7 @@ it("belt rollout undo names the machines that were changed and still exist, with
             guard: { verdict: "allowed", reasons: [], offer: undefined },
           }),
           upgrade: async (names, { what }) => {
+            guardChange("upgrade");
             asked.push([what, names]);
             return anOutcome();
           },

@@ -3,6 +3,8 @@ import type { Cluster } from "../../src/api/types.ts";
 import type { GuardReport } from "../../src/core/plan/planned.ts";
 import type { ScalePlan } from "../../src/ops/apply/scale-plan.ts";
 import type { EvacuationPlan } from "../../src/ops/drain/evacuate.ts";
+import { BeltError } from "../../src/util/errors.ts";
+import { guardChange } from "../../src/util/read-only.ts";
 import { aMachineSpec, aSpec } from "../support/world.ts";
 import { anOutcome, belt, fakeCluster, libraryOf, type Setting } from "./fakes.ts";
 
@@ -32,6 +34,7 @@ function scene(change: Partial<ScalePlan> = {}, setting: Setting = {}): Scene {
     ...change,
   };
   const scale: Cluster["scale"] = async (_plan, options) => {
+    guardChange("scale");
     acted.push(options);
     return anOutcome();
   };
@@ -259,17 +262,20 @@ describe("belt evacuate", () => {
   );
 
   it("only says it with --dry-run, also as a document", async () => {
-    const library = libraryOf(fakeCluster({ nodes: { planEvacuation } }));
+    const library = libraryOf(
+      fakeCluster({ nodes: { planEvacuation, evacuate: async () => guardChange("evacuate") } }),
+    );
     expect((await belt(["evacuate", "node1", "--dry-run"], { library })).stderr).toContain(shown);
     const { stdout } = await belt(["evacuate", "node1", "--dry-run", "--json"], { library });
     expect(JSON.parse(stdout)).toMatchObject({ machines: ["node1"], moves: [{ service: "db" }, { service: "web" }] });
   });
 
   it("refuses with --dry-run what it would refuse without, unless the data may stay behind", async () => {
-    const bound = ["tasks on node1 keep data there: db uses pgdata"];
-    const library = libraryOf(
-      fakeCluster({ nodes: { planEvacuation: async () => ({ moves, bound, isOutage: false }) } }),
-    );
+    const evacuate = async (_names, { allowDataLoss }) => {
+      if (!allowDataLoss) throw new BeltError("guard.data", "tasks on node1 keep data there: db uses pgdata");
+      guardChange("evacuate");
+    };
+    const library = libraryOf(fakeCluster({ nodes: { planEvacuation, evacuate } }));
     const run = await belt(["evacuate", "node1", "--dry-run"], { library });
     expect(run).toMatchObject({ code: 4, stderr: expect.stringContaining("db uses pgdata") });
     expect(run.stderr).toContain(shown);

@@ -19,6 +19,11 @@ test("whole commands show a cloud's balancer, and go on if it does not answer", 
     "with 2 machines, the balancer at hetzner, the DNS records in example.com at hetzner (@, admin) and all else",
   );
 
+  rig.cloud.ledger.clear();
+  for (const line of ["down", "stop node2", "start node2", "rm node2 --no-file --allow-data-loss"])
+    await rig.must(`${line} --dry-run`);
+  expect(rig.changes()).toEqual([]);
+
   const on = ({ operation }: Call): boolean => resources.keyOf(operation) === "balancer";
   faults.add({ on, times: Number.POSITIVE_INFINITY, effect: { kind: "delay-reply", ms: 60_000 } });
   const text = await rig.must("status");

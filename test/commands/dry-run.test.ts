@@ -1,7 +1,11 @@
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { program } from "../../src/cli/program.ts";
+import { takeLock } from "../../src/state/lock/folder-lock.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
+import { surroundings } from "../../src/util/process/surroundings.ts";
+import { Secret } from "../../src/util/secret.ts";
 import { belt } from "../cli/fakes.ts";
 import { cheapPassphrases } from "../support/cheap-passphrases.ts";
 import { kinds } from "../support/data-cases.ts";
@@ -33,9 +37,11 @@ const reading = [
 /** These pass on the user's commands or connections, whose effect belt cannot know. */
 const passing = ["ssh", "exec", "forward", "docker"];
 
-it.each(program)("belt $name has --dry-run if it changes something", async ({ name, load }) => {
+it.each(program)("belt $name has --dry-run, and a case here, if it changes something", async ({ name, load }) => {
   const { options = [] } = await load();
-  expect(options.some(({ flags }) => flags === "--dry-run")).toBe(![...reading, ...passing].includes(name));
+  const hasDryRun = options.some(({ flags }) => flags === "--dry-run");
+  expect(hasDryRun).toBe(![...reading, ...passing].includes(name));
+  expect(name in lines || name in refusals || name in onThisHost).toBe(hasDryRun);
 });
 
 /** The commands that the simulated cluster can run, each with a part of what its dry run says. */
@@ -51,7 +57,6 @@ const lines = {
   "backup prune": ["backup prune backups --keep 1d", "Would remove 1 backup of 2"],
   restore: ["restore backups --as drill", "Would create the missing machines of cluster drill"],
   "access add": ["access add ben", "Would give ben access"],
-  "access rm": ["access rm anna", "no operator named anna"],
   rotate: ["rotate --all --now", "Would replace the SSH key"],
   "keys encrypt": ["keys encrypt", "Would encrypt"],
   "keys decrypt": ["keys decrypt", "are not encrypted"],
@@ -69,10 +74,8 @@ const lines = {
   resize: ["resize node1 2gb", "Would resize 1 machine of cluster shop to 2gb"],
   "upgrade engine": ["upgrade engine", "MACHINE"],
   "upgrade hosts": ["upgrade hosts", "MACHINE"],
-  "rollout pause": ["rollout pause", "no rollout is under way"],
   evacuate: ["evacuate mg[1:3]", "shop_web"],
   active: ["active mg2", "Would make mg2 the active node"],
-  cp: ["cp stack.yml shop_web:/tmp", "Would copy stack.yml"],
   run: ["run shop_web", "Would start one new task of shop_web"],
   "swarm init": ["swarm init mg1", "Would create a swarm on"],
   "swarm join": ["swarm join mg1 node1", "Would join"],
@@ -84,10 +87,9 @@ const lines = {
   "swarm activate": ["swarm activate node1", "Would activate"],
   "swarm label": ["swarm label node1 disk=ssd", "Would change the labels"],
   "swarm leave": ["swarm leave node1", "Would remove from the swarm"],
-  push: ["push localhost:1/app:1", "Would send localhost:1/app:1 to all nodes"],
   "stack deploy": ["stack deploy -c stack.yml shop", "app:2 → localhost:1/app:3"],
   "stack rollback": ["stack rollback shop", "app:2 → localhost:1/app:1"],
-  "stack rm": ["stack rm shop", "with 1 service"],
+  "stack rm": ["stack rm shop", "- service shop_web"],
   "service restart": ["service restart shop_web", "Would restart shop_web"],
   "service scale": ["service scale shop_web=3", "deploy.replicas: 1 → 3"],
   rebalance: ["rebalance", "Nothing to move"],
@@ -95,6 +97,52 @@ const lines = {
   "lock break": ["lock break", "Nobody is changing"],
   refresh: ["refresh", "Would rebuild the journal"],
 } as const;
+
+/** Command lines that are refused, with their exit codes. */
+const refusals = {
+  up: ["up missing.yml", 2],
+  down: ["down other", 2],
+  use: ["use other", 2],
+  "cluster new": ["cluster new shop --provider world", 2],
+  "cluster update": ["cluster update groups.workers.machines=node1", 4],
+  export: ["export shop.age", 2],
+  import: ["import shop.age", 2],
+  restore: ["restore backups", 4],
+  "access add": ["access add B_n", 2],
+  "access rm": ["access rm nobody", 2],
+  "watch install": ["watch install node1", 2],
+  "watch uninstall": ["watch uninstall node9", 2],
+  scale: ["scale workers=2000", 4],
+  create: ["create 64gb node1 --no-file", 2],
+  rm: ["rm mg[1:3]", 4],
+  release: ["release node1", 2],
+  stop: ["stop mg[1:2]", 4],
+  "rollout pause": ["rollout pause", 2],
+  "rollout resume": ["rollout resume", 2],
+  "rollout undo": ["rollout undo", 2],
+  "swarm init": ["swarm init mg[1:2]", 2],
+  "swarm join": ["swarm join mg9 node1", 2],
+  "swarm demote": ["swarm demote mg[1:3]", 4],
+  "swarm unlock-key": ["swarm unlock-key rotate", 2],
+  cp: ["cp missing shop_web:/tmp", 2],
+  run: ["run shop", 2],
+  push: ["push --input missing.tar", 2],
+  scp: ["scp stack.yml node9:/tmp", 2],
+  context: ["context node9", 2],
+  prune: ["prune node9", 2],
+  rollback: ["rollback nothing", 2],
+  "stack rm": ["stack rm a/b", 2],
+  "stack rollback": ["stack rollback shop --to-revision 9", 2],
+  "service restart": ["service restart nothing", 2],
+  "disk rm": ["disk rm node1/data", 2],
+  "volume move": ["volume move nothing node1", 2],
+  "volume rm": ["volume rm nothing", 2],
+  "volume backup": ["volume backup", 2],
+  "volume restore": ["volume restore pgdata", 2],
+  "volume verify": ["volume verify", 2],
+} as const;
+
+const onThisHost = { "image bake": "image bake", "image rm": "image rm debian-13" };
 
 let shop: Awaited<ReturnType<typeof openShop>>;
 beforeAll(async () => {
@@ -146,6 +194,21 @@ it("belt plan says when only the watcher's settings have changed", async () => {
   expect((await shop.run("plan")).output).not.toContain("watchers do not follow");
 });
 
+it("neither waits for another command's lock nor takes it over", async () => {
+  const requester = { ...surroundings(), clock: systemClock, emit: () => {} };
+  await using _lock = await takeLock(
+    path.join(shop.path, ".belt/shop/lock"),
+    { command: "belt up", after: 0 },
+    requester,
+  );
+  expect(await dry("stop node1")).toMatchObject({ code: 0 });
+});
+
+it("asks for no new passphrase, but refuses one that is too short", async () => {
+  expect(await dry("export other.age", { env: {} })).toMatchObject({ code: 0 });
+  expect(await dry("export other.age", { env: { BELT_PASSPHRASE: "short" } })).toMatchObject({ code: 2 });
+});
+
 it("prints one document with --json", async () => {
   const { output } = await dry("rm node2 --json");
   expect(JSON.parse(output.slice(output.indexOf('{\n  "version"'), output.lastIndexOf("}") + 1))).toEqual({
@@ -153,6 +216,43 @@ it("prints one document with --json", async () => {
     dryRun: true,
     would: "remove 1 machine of cluster shop: node2",
     details: expect.arrayContaining([expect.stringContaining("node1")]),
+  });
+});
+
+describe("a command that forgets its dry run", () => {
+  const { signal } = new AbortController(); // not even the command's own
+  const node1 = async (cluster) =>
+    (await (await cluster.provider()).list(cluster.id, signal)).find(({ name }) => name === "node1");
+  const changes = {
+    "removes the cluster": (cluster) => cluster.down({}, signal),
+    "drains a node": (cluster) => cluster.nodes.change(["node1"], { change: { kind: "drain" } }, signal),
+    "writes the cluster file": async ({ file }) =>
+      file.write(await file.edit({ kind: "remove", names: ["node2"] }), signal),
+    "encrypts the keys": ({ keys }) => keys.encrypt(new Secret("correct horse battery")),
+    "breaks the lock": ({ state }) => state.breakLock(signal),
+    "calls the provider": async (cluster) => (await cluster.provider()).power.stop(await node1(cluster), signal),
+    "calls an engine": async ({ machines }) => (await machines.engine("node1", signal)).swarm.leave(true, signal),
+    "runs a command on a host": async ({ machines }) =>
+      (await machines.connect("node1", signal)).exec(["apt-get", "install", "rsync"], { signal }),
+    "writes a file on a host": async ({ machines }) =>
+      (await machines.connect("node1", signal)).writeFile("/etc/motd", "", 0o644, signal),
+    "writes a file here": (_, { io }) => io.host.writeFile("new.txt", ""),
+    "runs a program here": (_, { io }) => io.host.runAttached(["true"], {}),
+    "creates a cluster": (_, { library }) => library.newCluster({ name: "other", provider: "world" }),
+  };
+
+  it.each(Object.entries(changes))("is stopped before it %s, even if it catches the error", async (_, change) => {
+    const entry = program.find(({ name }) => name === "use");
+    const definition = await entry.load();
+    let isAborted = false;
+    const run = async (_call, context) => {
+      await using cluster = await context.library.open("shop", () => {});
+      for (const _attempt of [1, 2]) await change(cluster, context).catch(() => {});
+      isAborted = context.signal.aborted;
+    };
+    using _load = vi.spyOn(entry, "load").mockResolvedValue({ ...definition, run });
+    expect(await dry("use")).toMatchObject({ code: 1, output: expect.stringContaining("the dry run ended before") });
+    expect(isAborted).toBe(true);
   });
 });
 
@@ -164,18 +264,7 @@ describe("a dry run is refused like the command itself", () => {
     expect(errorIn(tried)).toBe(errorIn(real));
   };
 
-  it.each([
-    ["stop mg[1:2]", 4],
-    ["restore backups", 4],
-    ["release node1", 2],
-    ["rollout resume", 2],
-    ["rollout undo", 2],
-    ["swarm unlock-key rotate", 2],
-    ["watch install node1", 2],
-    ["stack rollback shop --to-revision 9", 2],
-    ["service restart nothing", 2],
-    ["cluster new shop --provider world", 2],
-  ])("belt %s", same);
+  it.each(Object.values(refusals))("belt %s", same);
 
   it("for a machine outside the swarm, and only then", async () => {
     await shop.must("swarm leave node1 --yes");
@@ -189,7 +278,12 @@ describe("a dry run is refused like the command itself", () => {
       machines: { ...machines, node2: { ...machines["node2"], volumes, paths } },
     }));
     await same("rm node2", 4);
-    expect(await dry("rm node2 --allow-data-loss")).toMatchObject({ code: 0 });
+    expect(await dry("rm node2 --allow-data-loss")).toMatchObject({
+      code: 0,
+      output: expect.stringContaining("Delete with node2: volume pgdata"),
+    });
+    for (const line of ["scale workers=node1", "up --set groups.workers.machines=node1 --allow-remove"])
+      expect((await dry(`${line} --allow-data-loss`)).output).toContain("Delete with node2: volume pgdata");
     expect((await dry("down")).output).toContain("node2: volume pgdata");
   });
 });
@@ -197,7 +291,7 @@ describe("a dry run is refused like the command itself", () => {
 describe("on this host", () => {
   const forbidden = () => expect.unreachable();
 
-  it.each(["image bake", "image rm debian-13"])("belt %s --dry-run touches no image", async (line) => {
+  it.each(Object.values(onThisHost))("belt %s --dry-run touches no image", async (line) => {
     const fix = { title: "install packages", apply: forbidden };
     const images = {
       check: async () => [{ message: "packages are missing", hint: "", fix }],

@@ -3,7 +3,10 @@ import { execFileSync } from "node:child_process";
 import { globSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { loadState } from "../../src/core/hosts/load-state.ts";
 import { checkHost, importCluster, openCluster, Secret } from "../../src/index.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
+import { readOnly } from "../../src/util/read-only.ts";
 import { busyboxTar } from "../support/busybox-image.ts";
 import { cheapPassphrases } from "../support/cheap-passphrases.ts";
 import { folderOf, leftovers, must, on } from "../support/database.ts";
@@ -49,7 +52,7 @@ const filesIn = (node: string, volume: string) =>
   );
 
 beforeAll(async () => {
-  rig = await openRig("workload", `backup: { to: ./backups, volumes: {} }\n${managersAndWorkers(1)}`);
+  rig = await openRig("workload", `backup: { to: ./backups, volumes: { keep: 1d } }\n${managersAndWorkers(1)}`);
   cwd = path.resolve(rig.state, "../..");
   await must(rig, "up --yes");
   await must(rig, `--host mg1,node1 docker import ${await busyboxTar(cwd)} ${image}`);
@@ -81,6 +84,10 @@ describe("a task on a worker", () => {
 
   it("has files copied in and out", async () => {
     writeFileSync(path.join(cwd, "note"), "hello");
+    await must(rig, "cp note shop_web:/ --dry-run");
+    await must(rig, "cp shop_web:/data/rows fetched --dry-run");
+    expect(await inTask("node1", "ls /")).not.toContain("note");
+    expect(globSync(`${cwd}/fetched`)).toEqual([]);
     await must(rig, "cp note shop_web:/");
     expect(await inTask("node1", "cat /note")).toBe("hello");
     await must(rig, "cp shop_web:/data/rows fetched");
@@ -114,6 +121,11 @@ describe("a volume", () => {
     expect(await must(rig, "volume move shop_data mg1 --dry-run")).toMatch(/from node1 to mg1, and stop shop_web/);
     expect(await must(rig, "evacuate node1 --copy-volumes --dry-run")).toContain("shop_data");
     expect(await lines("mg1", "docker volume ls -q")).toEqual([]);
+    expect(await must(rig, "volume restore shop_data --dry-run")).toContain("Would install restic");
+    for (const node of ["mg1", "node1"])
+      expect(await lines(node, "command -v rsync || command -v restic || :")).toEqual([]);
+    for (const command of ["evacuate", "swarm drain", "swarm leave"])
+      expect(await must(rig, `${command} node1 --dry-run`, 4)).toContain("shop_data");
   });
 
   it("moves with its files and its service, and the old copy stays", async () => {
@@ -121,6 +133,7 @@ describe("a volume", () => {
     expect(await filesIn("mg1", "shop_data")).toBe(written);
     expect(await inTask("mg1", "cat /data/rows")).toBe("first\n");
     expect(await lines("node1", "docker ps -q")).toEqual([]);
+    expect(await must(rig, "rm node1 --copy-volumes --dry-run")).toContain(`Delete with node1: volume ${oldCopy}`);
     expect(await filesIn("node1", oldCopy)).toBe(written);
   });
 
@@ -135,6 +148,7 @@ describe("a volume", () => {
     await must(rig, "volume backup");
     const { backups } = await json("volume backups");
     expect(backups).toMatchObject([{ volume: "shop_data", node: "mg1" }]);
+    expect(await must(rig, "volume backup --dry-run")).toContain(`Delete the backup ${backups[0].id}`);
     const env = { ...process.env, RESTIC_PASSWORD: await printed("volume key") };
     const dump = ["--no-cache", "-r", "backups/volumes", "dump", backups[0].id, "/_data/rows"];
     expect(execFileSync("restic", dump, { cwd, env, encoding: "utf8" })).toBe("first\n");
@@ -199,6 +213,15 @@ it("an operator logs in from another folder until the access ends", async () => 
   expect(await logIn()).toMatchObject({ code: 0, stdout: "in" });
   await owner.access.end("oncall", signal);
   expect(await logIn()).toMatchObject({ stdout: "", stderr: expect.stringContaining("refused") });
+});
+
+it("a dry run can load a manager's state in a throwaway engine, as the plan of a recovery does", async () => {
+  await readOnly(new AbortController(), async () => {
+    await using cluster = await openCluster({ cwd });
+    const connection = await cluster.machines.connect("mg1", signal);
+    const { items } = await loadState(connection, { unlockKeys: [], clock: systemClock }, signal);
+    expect(items).toContainEqual(expect.objectContaining({ name: "shop_web" }));
+  });
 });
 
 it("the check of this host finds the cluster, and no problem", async () => {

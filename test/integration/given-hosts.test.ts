@@ -71,6 +71,8 @@ describe("hosts that exist already", () => {
     await describeCluster(
       `version: 1\nname: metal\nprovider: ssh\ngroups:\n  managers: { role: manager, hosts: { mg1: { ${keysOf(host("alpha"))} } } }\n  workers: { role: worker, hosts: { node1: { ${keysOf(host("beta"))}, labels: { disk: ssd } } } }\n`,
     );
+    expect(await belt("up", "--dry-run")).toMatchObject({ code: 0 });
+    expect(await changes("alpha")).toBe(watched);
     await on("alpha", "ip address add 10.0.0.5/24 dev $(ip -4 route show default | sed 's/.* dev //; s/ .*//')");
     const first = await belt("up", "--yes", "--json");
     expect(endingOf(first), first.stderr).toBe("done");
@@ -81,6 +83,10 @@ describe("hosts that exist already", () => {
     expect(await on("alpha", "docker node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}'")).toContain(
       `${alpha} Ready Leader`,
     );
+    for (const line of ["up", "release node1", "restart node1 --engine", "down"]) {
+      const dry = await belt(...line.split(" "), "--dry-run");
+      expect(dry.code, dry.stderr).toBe(0);
+    }
     const second = await belt("up", "--yes", "--json");
     expect(endingOf(second), second.stderr).toBe("unchanged");
     expect((await belt("plan", "--detailed-exit-code")).code).toBe(0);

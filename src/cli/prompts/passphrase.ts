@@ -49,6 +49,7 @@ async function fromFile(context: CliContext, file: string): Promise<string> {
 }
 
 async function typed(context: CliContext, isNew: boolean): Promise<string> {
+  if (isNew && context.globals.dryRun) return "a dry run stores nothing with this";
   if (!canAsk(context))
     throw new BeltError("usage.confirmation-needed", "a passphrase is needed, and there is no terminal to ask on", {
       hint: "Give it with --passphrase-file FILE or in BELT_PASSPHRASE.",

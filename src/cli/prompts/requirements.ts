@@ -1,5 +1,6 @@
 import type { Problem } from "../../providers/provider.ts";
 import { BeltError } from "../../util/errors.ts";
+import { guardChange } from "../../util/read-only.ts";
 import { count } from "../arguments/units.ts";
 import type { CliContext } from "../context.ts";
 import { say } from "../output.ts";
@@ -27,7 +28,7 @@ export async function meetRequirements(context: CliContext, checked: Checked): P
   refuseUnfixable(problems);
   const fixes = problems.flatMap((problem) => problem.fix ?? []);
   for (const fix of fixes) say(context, `  to do: ${fix.title}`);
-  if (context.globals.dryRun) return true;
+  guardChange("prepare this host");
   const agreed = await confirm(context, {
     text: fixes.length === 1 ? "Do this now?" : "Do all of this now?",
     what: `preparing this host (${fixes.map((fix) => fix.title).join("; ")})`,

@@ -95,7 +95,12 @@ async function hasEngineData(connection: Connection, signal: AbortSignal): Promi
   const text = `[ ! -e ${fencedFile} ] || exit 0
 ${findRoot}
 for one in "$root"/containers/*/ "$root"/volumes/*/; do if [ -d "$one" ]; then say found yes; break; fi; done`;
-  return field(await mustRunScript(connection, { title: "look for an engine's data", text }, signal), "found") !== "";
+  return (
+    field(
+      await mustRunScript(connection, { title: "look for an engine's data", readOnly: true, text }, signal),
+      "found",
+    ) !== ""
+  );
 }
 
 /**
@@ -139,7 +144,7 @@ export async function inspectFiles(
   if (paths.length === 0) return holdings;
   // Not as arguments: thousands of volumes would be too long for a command line.
   const text = `budget=${measures ? seconds.sizes : 0}\nset -- ${paths.map(quoteArgument).join(" ")}${inspection}`;
-  const fields = await mustRunScript(connection, { title: "look for data", text }, signal);
+  const fields = await mustRunScript(connection, { title: "look for data", readOnly: true, text }, signal);
   const numbers = new Map(paths.map((path, index) => [path, index + 1]));
   return holdings.map((holding) => {
     if (holding.path === undefined) return holding;

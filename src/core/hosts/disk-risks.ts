@@ -49,7 +49,11 @@ export async function inspectDisk(
 ): Promise<DiskProbe> {
   const deadlineMs = readingDeadlineMs + (measures ? probe.seconds * 1000 : 0);
   const args = [rootFolder, measures ? "yes" : "no"];
-  const found = await mustRunScript(connection, { title: "check the disk", text: script, args, deadlineMs }, signal);
+  const found = await mustRunScript(
+    connection,
+    { title: "check the disk", readOnly: true, text: script, args, deadlineMs },
+    signal,
+  );
   const seconds = field(found, "seconds");
   return {
     freeMiB: Math.floor(Number(field(found, "freeKiB")) / 1024),

@@ -4,6 +4,7 @@ import { inventoryOf, type SwarmItem } from "../../swarm/inventory.ts";
 import { openRaftRecord } from "../../swarm/node-key.ts";
 import type { Clock } from "../../util/async/clock.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
+import { unguarded } from "../../util/read-only.ts";
 import type { Secret } from "../../util/secret.ts";
 import { bytesAt, fieldsOf } from "../../util/text/protobuf.ts";
 import { startThrowaway } from "./second-engine.ts";
@@ -48,7 +49,11 @@ const loopback = { advertiseAddress: "127.0.0.1", dataPathAddress: "127.0.0.1", 
  *
  * @throws BeltError `ssh.*` if the machine cannot run such an engine; `swarm.locked` if no key fits.
  */
-export async function loadState(
+export function loadState(connection: Connection, loading: Loading, signal: AbortSignal): Promise<Loaded> {
+  return unguarded(() => loadInThrowaway(connection, loading, signal)); // the plan of a recovery needs it
+}
+
+async function loadInThrowaway(
   connection: Connection,
   { archive, unlockKeys, clock }: Loading,
   signal: AbortSignal,
@@ -106,7 +111,11 @@ export async function newestSnapshot(connection: Connection, signal: AbortSignal
   const text = `${findRoot}
 cd "$root/swarm/raft/snap-v3-encrypted" 2>/dev/null || exit 0
 say snapshot "$(stat -c '%n %s' -- *.snap 2>/dev/null | tail -n 1)"`;
-  const found = await mustRunScript(connection, { title: "look at the swarm's snapshot", text }, signal);
+  const found = await mustRunScript(
+    connection,
+    { title: "look at the swarm's snapshot", readOnly: true, text },
+    signal,
+  );
   const [name = "", bytes = 0] = field(found, "snapshot").split(" ");
   return { name, bytes: Number(bytes) };
 }

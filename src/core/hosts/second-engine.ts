@@ -136,7 +136,7 @@ export async function hasSecondEngine(
   const text = `if [ -d "$1/${second}" ]; then say found yes; fi`;
   const found = await mustRunScript(
     connection,
-    { title: "look for a second engine", text, args: [rootFolder] },
+    { title: "look for a second engine", readOnly: true, text, args: [rootFolder] },
     signal,
   );
   return found.has("found");

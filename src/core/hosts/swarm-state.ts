@@ -166,7 +166,11 @@ export async function readNodeCertificate(
 ): Promise<NodeCertificate | undefined> {
   const args = ["swarm-node.crt", "swarm-root-ca.crt"].map((name) => `${rootFolder}/swarm/certificates/${name}`);
   const text = 'say pem "$(base64 -w0 "$1" 2>/dev/null)"; say roots "$(base64 -w0 "$2" 2>/dev/null)"';
-  const fields = await mustRunScript(connection, { title: "read the node's certificate", text, args }, signal);
+  const fields = await mustRunScript(
+    connection,
+    { title: "read the node's certificate", readOnly: true, text, args },
+    signal,
+  );
   const [pem = "", roots = ""] = [decodedField(fields, "pem"), decodedField(fields, "roots")];
   if (pem === "") return undefined;
   const { subject } = new X509Certificate(pem);
@@ -187,7 +191,11 @@ export async function swarmTraces(connection: Connection, signal: AbortSignal): 
 ${findRoot}
 if [ -e "$root/swarm/docker-state.json" ]; then say in yes; fi
 if [ -e "$root/${markFile}" ]; then say at "$(cat "$root/${markFile}")"; fi`;
-  const found = await mustRunScript(connection, { title: "look for the state of a swarm", text }, signal);
+  const found = await mustRunScript(
+    connection,
+    { title: "look for the state of a swarm", readOnly: true, text },
+    signal,
+  );
   return { isIn: found.has("in"), restoredFrom: found.get("at")?.[0] };
 }
 
@@ -210,7 +218,7 @@ export async function expiredRole(
 ): Promise<"manager" | "worker" | undefined> {
   const text = `${findRoot}\nsay pem "$(base64 -w0 "$root/swarm/certificates/swarm-node.crt" 2>/dev/null)"`;
   const pem = decodedField(
-    await mustRunScript(connection, { title: "read the node's certificate", text }, signal),
+    await mustRunScript(connection, { title: "read the node's certificate", readOnly: true, text }, signal),
     "pem",
   );
   const certificate = readCertificate(pem ?? "");

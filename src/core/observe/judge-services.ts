@@ -78,7 +78,11 @@ async function readEndings(
   const { connection, engine } = await reach(context, machine, signal, readingDeadlineMs);
   const { rootFolder = "/var/lib/docker" } = await engine.info(signal);
   const args = [rootFolder, ...tasks.map(({ containerId }) => containerId).filter((id) => /^[\w-]+$/.test(id))];
-  const fields = await mustRunScript(connection, { title: "read how containers ended", text: script, args }, signal);
+  const fields = await mustRunScript(
+    connection,
+    { title: "read how containers ended", readOnly: true, text: script, args },
+    signal,
+  );
   return tasks.map(({ id, containerId, state }) => [id, endingIn(field(fields, containerId), state)]);
 }
 

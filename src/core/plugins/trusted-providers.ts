@@ -5,6 +5,7 @@ import type { Standing, UntrustedProvider } from "../../state/offered-provider.t
 import type { Clock } from "../../util/async/clock.ts";
 import { inodeOf } from "../../util/fs/file-contents.ts";
 import { readTextIfThere, writeFileAtomic } from "../../util/fs/files.ts";
+import { isReadOnly } from "../../util/read-only.ts";
 import { parseJson } from "../../util/text/json.ts";
 
 const entry = z.object({ name: z.string(), sha256: z.string(), path: z.string(), at: z.string() });
@@ -27,6 +28,7 @@ export async function remember(
   provider: Pick<UntrustedProvider, "name" | "sha256" | "path">,
   clock: Clock,
 ): Promise<void> {
+  if (isReadOnly()) return;
   const { name, sha256, path: where } = provider;
   await makeHome(home);
   const known = await read(home);

@@ -8,6 +8,7 @@ import { withDeadline } from "../../util/async/deadline.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
 import { makeFolder } from "../../util/fs/files.ts";
 import { pathExists } from "../../util/fs/host-files.ts";
+import { isReadOnly } from "../../util/read-only.ts";
 import { type ClusterContext, emit } from "../context.ts";
 import type { Applied } from "../shared/revision.ts";
 import { openTraffic, trafficOf } from "../traffic/traffic-of.ts";
@@ -97,17 +98,20 @@ async function runOnce<Result extends Outcome>(
 ): Promise<Result> {
   const { command, machines, file, signal, takesAway = false, isFenced = false, appliesFile, endsCluster } = operation;
   const context = file ? withEdited(before, file) : before;
-  await makeHome(context.home);
-  await makeFolder(context.folder.path, 0o700);
-  if (endsCluster) await freeReserve(context.folder);
+  const writes = !isReadOnly();
+  if (writes) {
+    await makeHome(context.home);
+    await makeFolder(context.folder.path, 0o700);
+    if (endsCluster) await freeReserve(context.folder);
+  }
   await openKeys(context, operation);
   await using turn = new LockTurn(context, { command, isStrict: takesAway, isFenced });
   await turn.take();
   if (!operation.endsRestore && !endsCluster) refuseHalfRestored(context.journal.state, context.spec.name);
   const { spec } = context;
-  if (!endsCluster) await keepReserve(context.folder, spec.machines.length);
+  if (writes && !endsCluster) await keepReserve(context.folder, spec.machines.length);
   await begin(before);
-  if (appliesFile) await setCurrentCluster(context.home, spec.name);
+  if (writes && appliesFile) await setCurrentCluster(context.home, spec.name);
   if (attempt.announce())
     emit(context, {
       event: "started",
@@ -155,7 +159,7 @@ async function runOnce<Result extends Outcome>(
       await begin({ ...context, spec: before.spec });
       await share(before);
     };
-    const aside: Held["aside"] = (waiting, keep) => turn.aside(waiting, keep, signal);
+    const aside: Held["aside"] = (waiting, keep) => (writes ? turn.aside(waiting, keep, signal) : waiting);
     const outcome = await work({ context, save, takeBack, aside, signal: held });
     const isDone = outcome.kind === "done" || outcome.kind === "unchanged";
     const isWhole = appliesFile && !operation.isPartial;

@@ -4,6 +4,7 @@ import { withDeadline } from "../../util/async/deadline.ts";
 import { withProgress } from "../../util/async/wait.ts";
 import { credentialsIn, hidingCredentials } from "../../util/credentials.ts";
 import { BeltError } from "../../util/errors.ts";
+import { guardChange } from "../../util/read-only.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { type ClusterContext, emit } from "../context.ts";
 
@@ -34,6 +35,7 @@ export async function runTrafficHook(
   const { deps, spec } = context;
   const text = spec.hooks?.[hook];
   if (!spec.hooks || text === undefined) return;
+  guardChange(`run hooks.${hook}`);
   const env = {
     ...deps.env,
     BELT_HOOK: hook,

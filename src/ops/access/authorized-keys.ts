@@ -2,6 +2,7 @@ import type { ClusterContext } from "../../core/context.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import { operatorComment } from "../../ssh/public-key.ts";
 import { BeltError } from "../../util/errors.ts";
+import { inspecting } from "../../util/read-only.ts";
 import type { Operator } from "./operators.ts";
 import { readOperators } from "./operators.ts";
 
@@ -30,7 +31,8 @@ export async function keepKeys(
     ended ? "" : String(Math.floor(Date.parse(until) / 1000)),
     key,
   ]);
-  const { code, stdout, stderr } = await connection.exec(["sh", "-s", "--", how, ...args], { stdin: script, signal });
+  const run = () => connection.exec(["sh", "-s", "--", how, ...args], { stdin: script, signal });
+  const { code, stdout, stderr } = await (how === "look" ? inspecting(run) : run());
   if (code !== 0)
     throw new BeltError(
       "ssh.command-failed",

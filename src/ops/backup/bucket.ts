@@ -5,6 +5,7 @@ import type { Clock } from "../../util/async/clock.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { agentProxy } from "../../util/net/own-proxy.ts";
+import { guardChange } from "../../util/read-only.ts";
 import { BoundedBytes } from "../../util/text/bounded-bytes.ts";
 import { type BackupPlace, mostBytes } from "./store.ts";
 
@@ -75,10 +76,12 @@ export function bucketStore(
         signal,
       ),
     write: async (file, text, signal) => {
+      guardChange(`write ${file}`);
       const whole = { ...object(file), Body: text, ContentType: "application/octet-stream" };
       await call(`write ${file} to`, (s3, options) => s3.putObject(whole, options), signal);
     },
     remove: async (file, signal) => {
+      guardChange(`remove ${file}`);
       await call(`remove ${file} from`, (s3, options) => s3.deleteObject(object(file), options), signal);
     },
   };

@@ -23,7 +23,7 @@ newest=$(ls "\${1:-/var/lib/docker}"/swarm/raft/snap-v3-encrypted/*.snap 2>/dev/
 /** The size of a manager's newest Raft snapshot in bytes, if a faulty engine would damage it. */
 async function largeSnapshotOn({ connection, engine }: Session, signal: AbortSignal): Promise<number | undefined> {
   const { rootFolder = "" } = await engine.info(signal);
-  const script = { title: "measure the Raft snapshot", text: snapshotScript, args: [rootFolder] };
+  const script = { title: "measure the Raft snapshot", readOnly: true, text: snapshotScript, args: [rootFolder] };
   const bytes = Number(field(await mustRunScript(connection, script, signal), "bytes"));
   return bytes > largestWholeBytes ? bytes : undefined;
 }

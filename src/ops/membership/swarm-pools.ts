@@ -29,7 +29,7 @@ export async function takenPools(
   const running = machines.filter(({ state }) => state.kind === "running");
   const results = await mapBounded(running, atOnce, async (machine) => {
     const connection = await sessions.connect(machine, readingDeadlineMs, signal);
-    const script = { title: "read the routes", text: networksScript };
+    const script = { title: "read the routes", readOnly: true, text: networksScript };
     return [machine.name, (await mustRunScript(connection, script, signal)).get("network") ?? []] as const;
   });
   signal.throwIfAborted();

@@ -6,6 +6,7 @@ import { mapBounded } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { digest } from "../../util/digest.ts";
 import { BeltError } from "../../util/errors.ts";
+import { isReadOnly } from "../../util/read-only.ts";
 
 /** The service that stands for a claim: systemd starts it once, and it ends by itself. */
 const unit = "beltkit-recovery";
@@ -41,6 +42,7 @@ export async function claimMachines(
   machines: readonly Machine[],
   signal: AbortSignal,
 ): Promise<AsyncDisposable> {
+  if (isReadOnly()) return { [Symbol.asyncDispose]: async () => {} };
   const { username, hostname } = deps;
   const claimant = [digest([hostname, folder.path]), `${username} on ${hostname}`];
   const ordered = machines.toSorted((a, b) => (a.id < b.id ? -1 : 1)); // of two commands, one is first everywhere

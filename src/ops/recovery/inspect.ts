@@ -104,6 +104,7 @@ async function inspectOne(
 
 const membersScript = {
   title: "read the list of managers",
+  readOnly: true,
   text: `${findRoot}\nsay root "$root"\nsay managers "$(base64 -w0 "$root/swarm/state.json" 2>/dev/null)"`,
 };
 

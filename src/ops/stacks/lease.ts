@@ -13,6 +13,7 @@ import { stackLabel } from "../../swarm/stacks/spec.ts";
 import { swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { randomHex } from "../../util/random.ts";
+import { isReadOnly } from "../../util/read-only.ts";
 import { parseJson } from "../../util/text/json.ts";
 
 const leaseLabel = "belt.lease-of-stack";
@@ -40,6 +41,7 @@ export async function requireUnleased(
   { managers, live }: { readonly managers: OpenSwarm; readonly live: LiveStack },
   signal: AbortSignal,
 ): Promise<void> {
+  if (isReadOnly()) return;
   for (const config of live.objects.filter(({ labels }) => leaseLabel in labels)) {
     const holder = await holderOf(context, managers, config, signal);
     const isReleased = async (inner: AbortSignal): Promise<boolean> => {

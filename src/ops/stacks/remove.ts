@@ -10,6 +10,7 @@ import { contentLabel, type Kind, referencesIn, stackLabel } from "../../swarm/s
 import { forAll } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import { isReadOnly } from "../../util/read-only.ts";
 import { requireStackName } from "./compose/convert.ts";
 import { requireUnleased } from "./lease.ts";
 
@@ -93,6 +94,9 @@ export async function removeStack(
   const live = await readStack(managers, name, signal);
   await requireUnleased(context, { managers, live }, signal);
   const objects = live.objects.filter(({ labels }) => labels[stackLabel] === name);
+  if (isReadOnly())
+    for (const one of [...live.services.values().map((service) => ({ ...service, kind: "service" })), ...objects])
+      emit(context, { event: "note", message: `- ${one.kind} ${one.name}` });
   const [on, work] = [`stack ${name}`, `Remove ${name}`];
   results.changed = live.services.size + objects.length > 0;
   if (results.changed)

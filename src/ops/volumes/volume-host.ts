@@ -10,6 +10,7 @@ import type { EngineContainer, EngineVolume, SwarmNode } from "../../swarm/engin
 import { present } from "../../swarm/tasks/previous-spec.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
+import { inspecting } from "../../util/read-only.ts";
 import { bytesText } from "../../util/text/bytes-text.ts";
 import { runJob } from "./job.ts";
 
@@ -124,7 +125,9 @@ export class VolumeHost {
     // Files may vanish meanwhile. A file with several names counts once.
     const text = `find ${paths.join(" ")} -ignore_readdir_race -mindepth 1 -printf '%k %n %y\\n' 2>/dev/null |
   awk '{ kiB += $3 == "d" || $2 == 0 ? $1 : $1 / $2 } END { printf "belt.kiB=%.0f\\nbelt.files=%.0f\\n", kiB, NR }'`;
-    const { fields } = await runJob(this.#context, this.session.connection, { title: "measure volumes", text }, signal);
+    const { fields } = await inspecting(() =>
+      runJob(this.#context, this.session.connection, { title: "measure volumes", text }, signal),
+    );
     return { bytes: Number(field(fields, "kiB")) * 1024, files: Number(field(fields, "files")) };
   }
 
@@ -134,7 +137,7 @@ export class VolumeHost {
     const text = `free=$(stat -f -c '%a %S %d %c' "$1/volumes/") && say free "$free"`;
     const fields = await mustRunScript(
       this.session.connection,
-      { title: "read the free space", text, args: [rootFolder] },
+      { title: "read the free space", readOnly: true, text, args: [rootFolder] },
       signal,
     );
     const [blocks = 0, size = 0, inodes = 0, allInodes = 0] = field(fields, "free").split(" ").map(Number);
@@ -154,7 +157,7 @@ export class VolumeHost {
     const text = `if [ -L "$1" ] || [ -L "\${1%/*}" ] || grep -qF -e " \${1%/*}/" -e " \${1%/*} " /proc/self/mounts; then say mounted yes; fi`;
     const fields = await mustRunScript(
       this.session.connection,
-      { title: "look for mounts", text, args: [volume.path] },
+      { title: "look for mounts", readOnly: true, text, args: [volume.path] },
       signal,
     );
     return field(fields, "mounted") ? `${title} is a link, or has another file system mounted in it` : undefined;
@@ -163,7 +166,11 @@ export class VolumeHost {
   /** Whether a program has yet to be installed. @throws BeltError `usage.invalid` if belt may not do that. */
   async lacks(program: string, signal: AbortSignal): Promise<boolean> {
     const text = `for one in ${program} apt-get; do say $one "$(command -v $one)"; done`;
-    const fields = await mustRunScript(this.session.connection, { title: `look for ${program}`, text }, signal);
+    const fields = await mustRunScript(
+      this.session.connection,
+      { title: `look for ${program}`, readOnly: true, text },
+      signal,
+    );
     if (field(fields, program)) return false;
     const hasApt = field(fields, "apt-get") !== "";
     if (hasApt && this.#context.spec.engine.install !== "never") return true;

@@ -2,6 +2,7 @@ import path from "node:path";
 import { birthOf } from "../../util/fs/file-contents.ts";
 import { readTextIfThere, writeFileAtomic } from "../../util/fs/files.ts";
 import { namesIn } from "../../util/fs/host-files.ts";
+import { isReadOnly } from "../../util/read-only.ts";
 
 /**
  * Whether a `.belt` was written by belt here, or is trusted: its mark contains the folder's creation time, which cannot be known
@@ -20,6 +21,7 @@ export async function isUnmarked(folder: string): Promise<boolean> {
 
 /** Marks a `.belt` as ours, unless it is. */
 export async function markAsOurs(folder: string): Promise<void> {
+  if (isReadOnly()) return;
   const birth = await birthOf(folder);
   if ((await readTextIfThere(markOf(folder)))?.trim() !== birth)
     await writeFileAtomic(markOf(folder), `${birth}\n`, 0o600);

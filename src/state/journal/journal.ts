@@ -1,6 +1,7 @@
 import type { Clock } from "../../util/async/clock.ts";
 import { Gathering } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
+import { guardChange, isReadOnly } from "../../util/read-only.ts";
 import type { JournalLines } from "../store.ts";
 import { compact, recentRecords } from "./compact.ts";
 import { readRecords } from "./read-records.ts";
@@ -190,6 +191,8 @@ class StoredJournal implements Journal {
   }
 
   async intend(operation: Operation, on: string, emptyStop?: EmptyStop, rollout?: ChangeKind): Promise<CloseIntent> {
+    // Changes of nodes and services check their guards after the intent, and then go through an engine, which ends a dry run.
+    if (operation !== "update" && operation !== "leave") guardChange(`begin "${operation}" on ${on}`);
     this.#seq += 1;
     const seq = this.#seq;
     await this.record({ kind: "intent", seq, operation, on, ...(rollout && { rollout }) });
@@ -253,6 +256,7 @@ class StoredJournal implements Journal {
 
   async #write(batch: readonly (JournalRecord | "rollouts")[]): Promise<void> {
     const records = batch.filter((one) => one !== "rollouts");
+    if (isReadOnly() && this.#writer) return this.#remember(records);
     const first = records.find(({ kind }) => kind !== "cluster");
     const writer = first && !this.#isWriterNamed ? this.#writer : undefined;
     if (this.isOldFormat) await this.#lines.replace(this.#stored.map(lineOf), this.#assertHeld);
@@ -274,6 +278,10 @@ class StoredJournal implements Journal {
 
   async #append(records: readonly StoredLine[]): Promise<void> {
     await this.#lines.append(records.map(lineOf));
+    this.#remember(records);
+  }
+
+  #remember(records: readonly StoredLine[]): void {
     for (const record of records) {
       this.#stored.push(record);
       if (record.kind !== "rollouts") this.records.push(record);

@@ -6,6 +6,7 @@ import { operatorOf } from "../../ssh/public-key.ts";
 import type { Clock } from "../../util/async/clock.ts";
 import { BeltError } from "../../util/errors.ts";
 import { makeFolder, ownerOf, readPrivateFile, readTextIfThere, writeFileAtomic } from "../../util/fs/files.ts";
+import { isReadOnly } from "../../util/read-only.ts";
 import { Secret } from "../../util/secret.ts";
 import { pemBlocks } from "../../util/text/pem.ts";
 import type { ClusterFolder } from "../home/home.ts";
@@ -155,8 +156,9 @@ export async function ensureSshKey(folder: ClusterFolder, clusterName: string, v
     throw new BeltError("state.lost", `your own SSH key does not exist: ${file}`, {
       hint: `If that is a symbolic link, check where it points: ls -l ${file}`,
     });
-  await makeFolder(folder.keys, 0o700);
   const pair = generateKeyPair(`belt-${clusterName}`);
+  if (isReadOnly()) return pair;
+  await makeFolder(folder.keys, 0o700);
   await writeFileAtomic(`${file}.pub`, `${pair.publicKey}\n`, 0o644);
   await vault.write(file, pair.privateKey.reveal());
   return pair;
@@ -177,8 +179,9 @@ export async function ensureAuthority(
   const certificatePem = await readTextIfThere(certificateFile);
   const keyPem = await vault.read(keyFile);
   if (certificatePem) return loadAuthority(certificatePem, keyPem ? new Secret(keyPem) : undefined, clock);
-  await makeFolder(folder.keys, 0o700);
   const made = createAuthority({ commonName: `belt ${clusterName}`, clock });
+  if (isReadOnly()) return made;
+  await makeFolder(folder.keys, 0o700);
   await vault.write(keyFile, made.keyPem.reveal());
   await writeFileAtomic(certificateFile, made.certificatePem, 0o644);
   return made;

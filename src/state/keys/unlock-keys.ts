@@ -1,5 +1,6 @@
 import path from "node:path";
 import { Mutex } from "../../util/async/concurrency.ts";
+import { isReadOnly } from "../../util/read-only.ts";
 import { Secret } from "../../util/secret.ts";
 import type { ClusterFolder } from "../home/home.ts";
 import type { Vault } from "./vault.ts";
@@ -30,7 +31,7 @@ export class UnlockKeys {
   async keep(key: Secret): Promise<void> {
     await this.#writing.run(async () => {
       const known = (await this.read()).map((one) => one.reveal());
-      if (known[0] === key.reveal()) return;
+      if (known[0] === key.reveal() || isReadOnly()) return;
       await this.#vault.write(this.#file, [key.reveal(), ...known.slice(0, mostFormer), ""].join("\n"));
     });
   }

@@ -15,6 +15,7 @@ import { withDeadline } from "../../util/async/deadline.ts";
 import { poll, waitFor } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { randomHex } from "../../util/random.ts";
+import { isReadOnly } from "../../util/read-only.ts";
 import type { OpenIntent } from "../journal/state.ts";
 import type { Claim, Holder, Lock, LockRequester, LockStore } from "../store.ts";
 import { hasEnded, LockHeld } from "./folder-lock.ts";
@@ -209,7 +210,7 @@ export class ClusterLock implements Lock {
 
   /** Concurrent calls share one write. */
   async #renew(): Promise<void> {
-    if (this.#managers.size === 0) return;
+    if (this.#managers.size === 0 || isReadOnly()) return;
     this.#renewing ??= (this.#isStrict ? this.#renewOrEnd() : this.#renewIfPossible()).finally(() => {
       this.#renewing = undefined;
       this.#triedMs = this.#requester.clock.now();
@@ -296,6 +297,7 @@ export class ClusterLock implements Lock {
    */
   async #requireFree(manager: ManagerApi, seen: SwarmLockState, signal: AbortSignal): Promise<SwarmLockState> {
     requireKnownLabels(seen.swarm);
+    if (isReadOnly()) return seen;
     if (!seen.holder || seen.holder.owner === this.#own.owner || isSame(seen.holder, this.#expired)) return seen;
     // Nobody could renew a lease in the state that this command has started the swarm from.
     if (this.#hasStartedSwarm) return seen;

@@ -16,6 +16,7 @@ import {
 } from "../../util/fs/files.ts";
 import { pathExists } from "../../util/fs/host-files.ts";
 import { bootId, processHasEnded, processStartTime } from "../../util/process/liveness.ts";
+import { isReadOnly } from "../../util/read-only.ts";
 import { parseJson } from "../../util/text/json.ts";
 import type { Claim, Holder, Lock, LockRequester, SeenLock } from "../store.ts";
 
@@ -48,6 +49,7 @@ const takeoverAttempts = 5;
  */
 export async function takeLock(file: string, claim: Claim, requester: LockRequester): Promise<Lock> {
   let number = claim.after + 1;
+  if (isReadOnly()) return withoutFile(await describe(claim, number, requester));
   for (let attempt = 0; attempt < takeoverAttempts; attempt += 1) {
     const own = await describe(claim, number, requester);
     const held = await holdNewFile(file, `${JSON.stringify(own)}\n`, requester.clock.now());
@@ -90,6 +92,13 @@ export async function readLock(file: string, requester: LockRequester): Promise<
 /** Removes a lock, whoever holds it: its owner can change nothing more. */
 export async function breakLock(file: string): Promise<void> {
   await removePath(file);
+}
+
+/** The lock of a dry run, which neither waits for another command nor holds one up. */
+function withoutFile(holder: Holder): Lock {
+  const nothing = async (): Promise<void> => {};
+  const lost = new AbortController().signal;
+  return { number: holder.number, holder, lost, assertHeld: nothing, [Symbol.asyncDispose]: nothing };
 }
 
 function keep(file: string, held: HeldFile, { own, requester }: { own: Holder; requester: LockRequester }): Lock {

@@ -3,6 +3,7 @@ import type { Clock } from "../../util/async/clock.ts";
 import { Semaphore } from "../../util/async/concurrency.ts";
 import { type Deadline, withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import { guardChange } from "../../util/read-only.ts";
 import { parseExactly } from "../../util/text/json.ts";
 import type { Dial } from "./dial.ts";
 import { BodyTooLarge, type HttpCall, HttpClient, type HttpReply, type StreamCall, type StreamReply } from "./http.ts";
@@ -128,6 +129,7 @@ export class EngineCalls implements AsyncDisposable {
 
   /** Opens a reply that may be long or endless. Only the signal limits it, so the caller needs a deadline. */
   async open(call: StreamCall, signal: AbortSignal): Promise<StreamReply> {
+    this.#guard(call);
     const apiVersion = this.#apiVersion ?? (await this.#negotiate(signal));
     const reply = await this.#http
       .open({ ...call, path: `/v${apiVersion}${call.path}` }, signal)
@@ -158,7 +160,12 @@ export class EngineCalls implements AsyncDisposable {
     await this.#http[Symbol.asyncDispose]();
   }
 
+  #guard(call: StreamCall): void {
+    if (call.method !== "GET" && call.method !== "HEAD") guardChange(`send ${label(call)} to ${this.name}`);
+  }
+
   async #call(call: HttpCall, signal: AbortSignal): Promise<string> {
+    this.#guard(call);
     const isFirst = this.#apiVersion === undefined && call.method === "GET";
     const reply =
       (isFirst && (await this.#sendWithoutVersion(call, signal))) || (await this.#sendWithVersion(call, signal));

@@ -7,6 +7,7 @@ import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { pathExists } from "../../util/fs/host-files.ts";
 import { startPiped } from "../../util/process/child-processes.ts";
 import type { RunProcess } from "../../util/process/processes.ts";
+import { inspecting } from "../../util/read-only.ts";
 import { EngineCalls, type EngineOptions } from "./calls.ts";
 import type { Dial } from "./dial.ts";
 
@@ -67,7 +68,7 @@ async function addressOfContext({ clock, env, run }: Host, signal: AbortSignal):
   const argv = ["docker", "context", "inspect", "--format", "{{.Endpoints.docker.Host}}"];
   const late = { ms: 20_000, what: "docker did not answer" };
   const { code, stdout, stderr } = await withDeadline(late, clock, signal, (inner) =>
-    run(argv, { env, signal: inner }),
+    inspecting(() => run(argv, { env, signal: inner })),
   ).catch(async (cause: unknown) => {
     signal.throwIfAborted();
     // Without a client there are no contexts either.

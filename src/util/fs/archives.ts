@@ -2,6 +2,7 @@ import { lstat, mkdtemp, readdir, realpath, rename, rm, stat } from "node:fs/pro
 import path from "node:path";
 import { Pack, type ReadEntry, UnpackSync } from "tar";
 import { BeltError, hasErrno, messageOf } from "../errors.ts";
+import { guardWrite } from "../read-only.ts";
 import { diskFault, onDisk } from "./disk-faults.ts";
 
 /** What a path on this host is, after links; `undefined` if there is nothing. */
@@ -45,6 +46,7 @@ export async function unpackArchive(
   const parent = isFolder ? named : path.dirname(named);
   if ((await kindOf(parent)) !== "folder")
     throw new BeltError("usage.invalid", `there is no folder ${parent}`, { hint: "Create it first." });
+  guardWrite(named);
   const staging = await onDisk("write", named, () => mkdtemp(path.join(parent, ".belt-cp-")));
   try {
     return await onDisk("write", named, async () => {

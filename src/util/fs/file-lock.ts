@@ -2,6 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { BeltError } from "../errors.ts";
 import { sendSignal } from "../process/signals.ts";
+import { guardWrite } from "../read-only.ts";
 import { readTextIfThere } from "./files.ts";
 
 /**
@@ -41,6 +42,7 @@ export async function lockFile(
   signal: AbortSignal,
   onWait: (holder: string) => void = () => {},
 ): Promise<AsyncDisposable> {
+  guardWrite(file);
   signal.throwIfAborted();
   const child = spawn("sh", ["-c", holder, "belt-lock", file, String(process.pid)], {
     stdio: ["pipe", "pipe", "pipe"],

@@ -3,6 +3,7 @@ import { chmod, link, lstat, mkdir, open, readdir, rename, rm, stat, truncate } 
 import path from "node:path";
 import { BeltError, hasErrno } from "../errors.ts";
 import { quoteArgument } from "../process/shell.ts";
+import { guardWrite } from "../read-only.ts";
 import { type Decode, encodeLike } from "../text/decode.ts";
 import { diskFault, onDisk } from "./disk-faults.ts";
 import { readBytes, readText } from "./read-text.ts";
@@ -13,6 +14,7 @@ import { readBytes, readText } from "./read-text.ts";
  * @throws BeltError `disk.full`, `disk.refused`
  */
 export async function writeFileAtomic(file: string, content: string | Uint8Array, mode = 0o644): Promise<void> {
+  guardWrite(file);
   await withTemporary(file, { content, mode }, (temporary) => rename(temporary, file));
 }
 
@@ -23,6 +25,7 @@ export async function writeFileAtomic(file: string, content: string | Uint8Array
  * @throws BeltError `disk.full`, `disk.refused`
  */
 export async function createFileOnce(file: string, content: string, mode = 0o644): Promise<boolean> {
+  guardWrite(file);
   return await withTemporary(file, { content, mode }, (temporary) => nameOnce(temporary, file));
 }
 
@@ -82,6 +85,7 @@ export async function fileIdentity(file: string): Promise<string | undefined> {
 
 /** Gives a file a second name, unless that is taken; returns whether it did. */
 export async function nameOnce(from: string, to: string): Promise<boolean> {
+  guardWrite(to);
   try {
     await link(from, to);
     return true;
@@ -93,6 +97,8 @@ export async function nameOnce(from: string, to: string): Promise<boolean> {
 
 /** Moves a file or folder in one step; `false` if it does not exist. */
 export async function movePath(from: string, to: string): Promise<boolean> {
+  guardWrite(from);
+  guardWrite(to);
   return (await unlessMissing(rename(from, to).then(() => true))) ?? false;
 }
 
@@ -101,6 +107,7 @@ export async function movePath(from: string, to: string): Promise<boolean> {
  * space.
  */
 export async function appendLines(file: string, text: string): Promise<void> {
+  guardWrite(file);
   await onDisk("write", file, async () => {
     await using handle = await open(file, "a+", 0o600);
     const { size } = await handle.stat();
@@ -126,6 +133,7 @@ export async function replaceDurably(
   content: string | Uint8Array,
   confirm?: () => Promise<void>,
 ): Promise<void> {
+  guardWrite(file);
   await withTemporary(file, { content, mode: 0o600 }, async (temporary) => {
     await confirm?.();
     await rename(temporary, file);
@@ -154,6 +162,7 @@ export async function sizeOf(file: string): Promise<number | undefined> {
 
 /** Creates a folder and its parents, and sets this mode on the last one. */
 export async function makeFolder(folder: string, mode = 0o755): Promise<void> {
+  guardWrite(folder);
   await onDisk("write", folder, async () => {
     await makeWithParents(folder, mode);
     await chmod(folder, mode);
@@ -200,6 +209,7 @@ export async function ownerOf(file: string): Promise<number | undefined> {
 
 /** Removes a file, or a folder with all its contents, if it exists. */
 export async function removePath(file: string): Promise<void> {
+  guardWrite(file);
   await onDisk("write", file, () => rm(file, { recursive: true, force: true }));
 }
 
@@ -281,6 +291,7 @@ export interface HeldFile {
  * BeltError `disk.full`, `disk.refused`
  */
 export async function holdNewFile(file: string, content: string, atMs: number): Promise<HeldFile | undefined> {
+  guardWrite(file);
   const temporary = temporaryName(file);
   const handle = await onDisk("write", file, async () => {
     await mkdir(path.dirname(file), { recursive: true });

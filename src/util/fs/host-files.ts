@@ -2,6 +2,7 @@ import { constants } from "node:fs";
 import { access, lstat, open, readdir, rmdir, stat, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { hasErrno } from "../errors.ts";
+import { guardWrite } from "../read-only.ts";
 import { isMissing, unlessMissing } from "./files.ts";
 
 /** Whether a path exists, of any type; a symbolic link counts as its target. */
@@ -40,6 +41,7 @@ export function programFolders(env: Readonly<Record<string, string | undefined>>
 
 /** Writes a value to an existing file in a single call, without a temporary file, as files under /proc and /sys require. */
 export async function writeValue(file: string, value: string): Promise<void> {
+  guardWrite(file);
   await writeFile(file, value, { flag: constants.O_WRONLY | constants.O_TRUNC });
 }
 
@@ -50,6 +52,7 @@ export async function isLink(file: string): Promise<boolean> {
 
 /** Creates a symbolic link, unless the name is taken. */
 export async function linkOnce(target: string, file: string): Promise<void> {
+  guardWrite(file);
   try {
     await symlink(target, file);
   } catch (error) {
@@ -59,6 +62,7 @@ export async function linkOnce(target: string, file: string): Promise<void> {
 
 /** Removes a folder if it exists and is empty. */
 export async function removeEmptyFolder(folder: string): Promise<void> {
+  guardWrite(folder);
   try {
     await rmdir(folder);
   } catch (error) {

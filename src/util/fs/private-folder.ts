@@ -2,6 +2,7 @@ import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { BeltError } from "../errors.ts";
+import { allowWritesIn } from "../read-only.ts";
 import { diskFault } from "./disk-faults.ts";
 import { isMissing, removePath } from "./files.ts";
 
@@ -27,6 +28,7 @@ export async function makePrivateFolder(above = [tmpdir(), "/tmp"]): Promise<Pri
   for (const folder of short) {
     try {
       const made = await mkdtemp(stemIn(folder));
+      allowWritesIn(made);
       return { path: made, [Symbol.asyncDispose]: () => removePath(made) };
     } catch (error) {
       if (!isMissing(error)) throw diskFault("write", folder, error);

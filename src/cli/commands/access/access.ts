@@ -5,7 +5,7 @@ import { allowDataLoss, dryRun } from "../../arguments/options.ts";
 import { firstArgument, readNamedFile } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { clusterName, openCluster } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
@@ -36,7 +36,7 @@ export const accessAdd: CliCommand = {
     const cluster = await clusterName(context);
     const file = call.args[1] ?? `${cluster}-${name}.age`;
     await refuseOverwriting(context, call, file);
-    await endIfDryRun(context, `give ${name} access to all machines of ${cluster} for ${days} days, and write ${file}`);
+    wouldDo(context, `give ${name} access to all machines of ${cluster} for ${days} days, and write ${file}`);
     const passphrase = await readPassphrase(context, call, true);
     return await perform(context, async (open) => {
       const { outcome, sealed } = await open.access.give({ name, days, publicKey }, passphrase, context.signal);
@@ -100,10 +100,7 @@ export const accessRm: CliCommand = {
     let left: string | undefined;
     const code = await perform(context, async (open) => {
       const operator = (await open.access.list()).find((one) => one.name === name);
-      await endIfDryRun(
-        context,
-        operator ? `remove the key of ${name} from all machines of ${open.name}` : `find no operator named ${name}`,
-      );
+      wouldDo(context, `remove the key of ${name} from all machines of ${open.name}`);
       const outcome = await open.access.end(name, context.signal);
       const watched = `A watcher in another folder still lets ${name} in on the machines that it creates: import or install it again.`;
       left = [operator && stillWorking(open, operator), open.spec.watch && watched].filter(Boolean).join("\n");

@@ -5,7 +5,7 @@ import { ageText } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { evaluate, type Shell, shellLines, shellOf, shellOption } from "../../docker/shell-env.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { forCluster } from "../../for-cluster.ts";
 import { openCluster } from "../../open-cluster.ts";
@@ -47,7 +47,8 @@ export const keysEncrypt: CliCommand = {
   run: async (call, context) => {
     await using cluster = await openCluster(context);
     const isNew = !(await cluster.keys.isLocked());
-    await endIfDryRun(context, `encrypt the keys of ${cluster.name}${isNew ? "" : " that are not encrypted yet"}`);
+    wouldDo(context, `encrypt the keys of ${cluster.name}${isNew ? "" : " that are not encrypted yet"}`);
+    if (!isNew) endIfDryRun(context); // the rest needs the passphrase
     await cluster.keys.encrypt(await readPassphrase(context, call, isNew));
     say(context, `The keys of ${cluster.name} are encrypted. To unlock them in this shell: eval "$(belt keys unlock)"`);
     if (await hasDockerContext(context, cluster.name))
@@ -68,7 +69,7 @@ export const keysDecrypt: CliCommand = {
   run: async (_call, context) => {
     await using cluster = await openCluster(context);
     const wasLocked = await cluster.keys.isLocked();
-    await endIfDryRun(
+    endIfDryRun(
       context,
       wasLocked
         ? `decrypt the keys of ${cluster.name}`

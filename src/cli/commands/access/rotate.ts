@@ -2,6 +2,7 @@ import type { Cluster } from "../../../api/types.ts";
 import type { RotationOutcome, RotationPlan, RotationRequest } from "../../../ops/rotate/types.ts";
 import { type KeyKind, keyKinds, keyNames } from "../../../state/keys/rotations.ts";
 import { BeltError, messageOf } from "../../../util/errors.ts";
+import { inspecting } from "../../../util/read-only.ts";
 import { Secret } from "../../../util/secret.ts";
 import { nearest } from "../../../util/text/nearest.ts";
 import { allowDataLoss, dryRun } from "../../arguments/options.ts";
@@ -9,7 +10,7 @@ import { readNamedFile } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { renewContext } from "../../docker/context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { forCluster } from "../../for-cluster.ts";
 import { openCluster, quiet } from "../../open-cluster.ts";
@@ -95,14 +96,14 @@ async function swarmCaIn(context: CliContext, call: Call): Promise<RotationReque
 export async function rotateKeys(context: CliContext, request: RotationRequest): Promise<number> {
   let ended: { readonly plan: RotationPlan; readonly outcome: RotationOutcome } | undefined;
   const code = await perform(context, async (cluster) => {
-    const plan = await cluster.rotation.plan(request, context.signal);
+    const plan = await inspecting(() => cluster.rotation.plan(request, context.signal));
     for (const line of planLines(context, cluster, plan)) say(context, line);
     const due = plan.steps.flatMap(({ key, state }) => (state === "due" ? key : []));
     const ending = request.operator === undefined ? "" : `end the access of ${request.operator}, and `;
     const would = request.finish
       ? `drop the old CA of ${cluster.name}`
       : `${ending}replace ${listOf(due)} of ${cluster.name}`;
-    await endIfDryRun(context, due.length > 0 ? would : "change nothing");
+    wouldDo(context, due.length > 0 ? would : "change nothing");
     const text = `${would.charAt(0).toUpperCase()}${would.slice(1)}?`;
     if (due.length > 0 && !(await confirm(context, { text, what: "replacing keys" }))) return exitCodes.declined;
     const outcome = await cluster.rotation.run(plan, context.signal);

@@ -3,7 +3,7 @@ import { dryRun } from "../../arguments/options.ts";
 import { firstArgument, readNamedFile } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { notesTo, openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
 import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
@@ -35,10 +35,11 @@ export const exportCommand: CliCommand = {
     const file = firstArgument(call);
     if (file !== "-") await refuseOverwriting(context, call, file);
     await using cluster = await openCluster(context, notesTo(context));
-    await endIfDryRun(context, `export cluster ${cluster.name} to ${file === "-" ? "standard output" : file}`);
+    wouldDo(context, `export cluster ${cluster.name} to ${file === "-" ? "standard output" : file}`);
     const sealed = await cluster.export(await readPassphrase(context, call, true), {
       withAuthority: call.flag("--with-ca"),
     });
+    endIfDryRun(context);
     if (file === "-") context.io.stdout.write(sealed);
     else await context.io.host.writeFile(file, sealed, 0o600);
     say(
@@ -77,7 +78,7 @@ export const importCommand: CliCommand = {
     const passphrase = await readPassphrase(context, call, false);
     if (context.globals.dryRun) {
       const name = await context.library.checkImport(sealed, passphrase, call.text("--key"));
-      await endIfDryRun(context, `import cluster ${name} into ${await context.library.home()}`);
+      wouldDo(context, `import cluster ${name} into ${await context.library.home()}`);
     }
     const {
       name,
@@ -85,6 +86,7 @@ export const importCommand: CliCommand = {
       needs = [],
       isRenewal,
     } = await context.library.importCluster(sealed, passphrase, call.text("--key"));
+    endIfDryRun(context);
     for (const need of needs) say(context, need);
     const done = isRenewal ? `Cluster ${name} has its new keys now` : `Imported cluster ${name}; its file is ${own}`;
     printText(context, `${done}\nNext: belt status --cluster ${name}\n`);

@@ -16,7 +16,7 @@ import { dryRun, setValue } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { notesTo, openCluster, quiet } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
@@ -61,11 +61,13 @@ export const backup: CliCommand = {
     const target = to === undefined ? storeOf(cluster, context.io) : storeNamed(to, context.io);
     if (!call.flag("--overwrite")) await refuseExisting(target, context.signal);
     const where = target.file === undefined ? target.place.name : `${target.place.name}/${target.file}`;
-    await endIfDryRun(context, `back up ${cluster.name} to ${where}`, () => showSource(context, cluster));
+    wouldDo(context, `back up ${cluster.name} to ${where}`);
     const readers = await readersFor(context, call, cluster);
     const { view, report } = await cluster.backups.source(context.signal);
     if (report.verdict === "ask" && !(await agreeToPause(context, view.name, report.reasons)))
       return exitCodes.declined;
+    if (context.globals.dryRun && report.verdict !== "refused")
+      say(context, `The swarm's state is copied from ${view.name}, whose engine pauses for about a second.`);
     const options = { place: target.place, name: target.file, readers, acceptPause: report.verdict === "ask" };
     const taken = await cluster.backups.take({ ...options, skipProof: call.flag("--skip-proof") }, context.signal);
     for (const { what, fix } of taken.skipped ?? []) say(context, `Warning: ${what}. ${fix}`);
@@ -78,14 +80,6 @@ export const backup: CliCommand = {
     return exitCodes.done;
   },
 };
-
-/** @throws BeltError `guard.quorum` if no manager may pause. */
-async function showSource(context: CliContext, { backups }: Cluster): Promise<void> {
-  const { view, report } = await backups.source(context.signal);
-  (await import("../../../core/plan/guards.ts")).enforce(report, true);
-  for (const reason of report.reasons) say(context, reason);
-  say(context, `The swarm's state is copied from ${view.name}, whose engine pauses for about a second.`);
-}
 
 /** What an engine found in a backup, as a line. */
 function proofText({ machine, counts, durationMs, lacks }: BackupProof): string {
@@ -204,7 +198,7 @@ export const backupPrune: CliCommand = {
     const text = `Remove ${count(going.length, "backup")} of ${found.backups.length}?`;
     if (!context.globals.json) printText(context, going.map(({ name }) => `${name}\n`).join(""));
     else if (context.globals.dryRun) for (const { name } of going) say(context, name);
-    await endIfDryRun(context, `remove ${count(going.length, "backup")} of ${found.backups.length}`);
+    endIfDryRun(context, `remove ${count(going.length, "backup")} of ${found.backups.length}`);
     const what = { text, what: `removing ${count(going.length, "backup")}` };
     if (going.length > 0 && !(await confirm(context, what))) return exitCodes.declined;
     for (const { name } of going) await found.store.remove(name, context.signal);

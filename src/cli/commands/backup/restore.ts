@@ -10,7 +10,7 @@ import { allowBadEngine, dryRun, setValue } from "../../arguments/options.ts";
 import { firstArgument } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { notesTo, quiet } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
@@ -74,12 +74,9 @@ export const restore: CliCommand = {
     const values = plainSets.flatMap((set) => ["--set", set]);
     const again = quoteCommand(["belt", "restore", `${place.name}/${file}`, ...copy.flags, ...without, ...values]);
     const would = `create the missing machines of cluster ${name}, and start its swarm from this backup`;
-    await endIfDryRun(context, would, async () => {
-      if (!isHere)
-        return say(context, `There is no cluster ${name} in this folder yet, so its machines were not checked.`);
-      await using cluster = await context.library.openDescribed({ target, sets, unset: [] }, notesTo(context));
-      await cluster.backups.checkRestore(backup, { again, lost }, context.signal);
-    });
+    wouldDo(context, would);
+    if (context.globals.dryRun && !isHere)
+      say(context, `There is no cluster ${name} in this folder yet, so its machines were not checked.`);
     const isNewCopy = copy.as !== undefined && !isHere;
     await context.library.clusterOfBackup({ backup, ...copy });
     const work = async (cluster: Cluster, intro: Announcement): Promise<Performed> => {

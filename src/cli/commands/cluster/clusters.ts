@@ -7,7 +7,7 @@ import { dryRun } from "../../arguments/options.ts";
 import { firstArgument, parseSettings } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, quiet } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
@@ -41,9 +41,9 @@ export const clusterNew: CliCommand = {
     if (!providers.includes(provider)) throw noProvider(provider, providers);
     const name = firstArgument(call);
     const settings = parseSettings(call.list("--set"), "--set");
-    await endIfDryRun(context, `create the empty cluster ${name} on ${provider}, and select it`, async () =>
-      say(context, (await context.library.draftCluster({ name, provider, settings })).trimEnd()),
-    );
+    wouldDo(context, `create the empty cluster ${name} on ${provider}, and select it`);
+    if (context.globals.dryRun)
+      say(context, (await context.library.draftCluster({ name, provider, settings })).trimEnd());
     const { file, notes } = await context.library.newCluster({ name, provider, settings });
     for (const note of notes) say(context, note);
     if (call.text("--provider") === undefined && (await context.library.firstTemplate()) === "laptop")
@@ -167,8 +167,7 @@ export const use: CliCommand = {
   completes: "clusters",
   run: async (call, context) => {
     const [name] = call.args;
-    if (name !== undefined)
-      await endIfDryRun(context, `select cluster ${name}`, () => context.library.knownNames(name));
+    wouldDo(context, `select cluster ${name}`);
     if (name !== undefined) await context.library.useCluster(name);
     printText(context, `${name ?? (await clusterName(context))}\n`);
   },

@@ -9,7 +9,7 @@ import { dryRun, trace } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, clusterNamed } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
@@ -51,7 +51,7 @@ export const down: CliCommand = {
       const options = { shown: idsOf(present), forget: call.flag("--forget") };
       const going = [count(present.length, "machine"), ...resources].join(", ");
       const would = `take down cluster ${name}, with ${going} and all else that belt created for it`;
-      await endIfDryRun(context, would, () => cluster.checkDown(options, context.signal));
+      wouldDo(context, would);
       const outcome = await cluster.down(options, context.signal);
       return { outcome, ...summaryOf(name, present, outcome.keptDisks), isGone: true };
     };

@@ -3,7 +3,7 @@ import { BeltError } from "../../../util/errors.ts";
 import { dryRun } from "../../arguments/options.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
@@ -45,7 +45,7 @@ export const lockBreak: CliCommand = {
     if (!state.folder && !state.swarm) return exitCodes.done;
     const isAlive = state.folder?.owner === "alive" || (state.swarm !== undefined && !state.swarm.expired);
     if (isAlive && !call.flag("--even-if-running")) throw atWork(cluster.name);
-    await endIfDryRun(context, `break the lock of ${cluster.name}`);
+    wouldDo(context, `break the lock of ${cluster.name}`);
     const question = { text: "Break the lock?", what: "breaking the lock" };
     if (!(await confirm(context, question))) return exitCodes.declined;
     await cluster.state.breakLock(context.signal);

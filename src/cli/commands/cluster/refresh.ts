@@ -5,7 +5,7 @@ import { dryRun } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { notesTo, resolveTargetAt } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { findingsText } from "../../render/plan.ts";
@@ -27,14 +27,13 @@ export const refresh: CliCommand = {
   run: async (call, context) => {
     const { target, why } = await resolveTargetAt(context, call.args[0], true);
     const description = { target, sets: [] };
-    if (!context.globals.dryRun) await context.library.findLostId(description, call.text("--id"), context.signal);
+    wouldDo(context, "rebuild the lost journal from the provider and the swarm, and change no machine");
+    await context.library.findLostId(description, call.text("--id"), context.signal);
     await using cluster = await context.library.openDescribed(description, notesTo(context));
     say(context, describeCluster(cluster, why));
-    await endIfDryRun(
-      context,
-      `rebuild the journal of ${cluster.name} from its provider and its swarm, and change no machine`,
-    );
+    wouldDo(context, `rebuild the journal of ${cluster.name} from its provider and its swarm, and change no machine`);
     const { kind } = await cluster.state.refresh(context.signal);
+    endIfDryRun(context);
     await show(context, cluster, kind === "unchanged");
   },
 };

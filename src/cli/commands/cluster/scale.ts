@@ -15,9 +15,10 @@ import {
 } from "../../arguments/options.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { listDeletedData } from "../../deleted-data.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { acceptedBy, acceptNoSpare, confirmNamed } from "../../named-work.ts";
-import { openCluster } from "../../open-cluster.ts";
 import { printJson, say } from "../../output.ts";
 import { type Performed, perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
@@ -50,10 +51,6 @@ export const scale: CliCommand = {
   completes: "groups",
   run: async (call, context) => {
     const targets = readTargets(call.args);
-    if (call.flag("--dry-run")) {
-      await using cluster = await openCluster(context);
-      return await dryRun(context, call, cluster, await planTo(context, cluster, targets));
-    }
     return await perform(context, async (cluster) =>
       act(context, call, cluster, await planTo(context, cluster, targets)),
     );
@@ -61,8 +58,9 @@ export const scale: CliCommand = {
 };
 
 async function act(context: CliContext, call: Call, cluster: Cluster, plan: ScalePlan): Promise<Performed | number> {
+  if (context.globals.dryRun) await showPlan(context, call, cluster, plan);
   await refuse(call, plan);
-  await show(context, call, cluster, plan);
+  if (!context.globals.dryRun) await show(context, call, cluster, plan);
   if (!(await agreedToReplace(context, call, plan))) return exitCodes.declined;
   const going = plan.going.map(({ name }) => name);
   if (going.length > 0 && !(await confirmNamed(context, "Remove", going))) return exitCodes.declined;
@@ -107,13 +105,18 @@ async function agreedToReplace(context: CliContext, call: Call, { replaced }: Sc
   });
 }
 
-/** Shows what would change. If a guard refuses, it fails as it would without the flag. */
-async function dryRun(context: CliContext, call: Call, cluster: Cluster, plan: ScalePlan): Promise<number> {
+/** The result of a dry run. It comes before a refusal, which it explains. */
+async function showPlan(context: CliContext, call: Call, cluster: Cluster, plan: ScalePlan): Promise<void> {
   await show(context, call, cluster, plan);
+  await listDeletedData(
+    context,
+    { ...agreedByForce(call), ...copying(call) },
+    cluster,
+    plan.going.map(({ name }) => name),
+  );
   if (context.globals.json) printJson(context, scaleJson(cluster.name, plan));
   else if (plan.coming.length + plan.going.length === 0) say(context, "No machines to add or remove.");
-  await refuse(call, plan);
-  return exitCodes.done;
+  wouldDo(context, () => {});
 }
 
 async function show(context: CliContext, call: Call, cluster: Cluster, plan: ScalePlan): Promise<void> {

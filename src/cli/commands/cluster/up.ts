@@ -19,6 +19,7 @@ import {
 } from "../../arguments/options.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { destroyedBy, listDeletedData } from "../../deleted-data.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { notesTo, resolveTargetAt } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
@@ -242,5 +243,6 @@ async function dryRun(context: CliContext, cluster: Cluster, call: Call, why: st
   const plan = await cluster.plan({ inspect: true, overrides: liftedBy(call) }, context.signal);
   if (context.globals.json) printJson(context, planJson(cluster.name, plan));
   else printText(context, planText(plan, context.io.columns));
+  if (!plan.blockers?.length) await listDeletedData(context, liftedBy(call), cluster, destroyedBy(plan));
   return exitCodes.done;
 }

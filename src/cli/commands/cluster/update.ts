@@ -5,7 +5,8 @@ import { agreed, allowBadEngine, allowDataLoss, allowRemove, dryRun } from "../.
 import { parseSettings } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { destroyedBy, listDeletedData } from "../../deleted-data.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { printText, say } from "../../output.ts";
 import { type Performed, perform } from "../../perform.ts";
@@ -54,7 +55,7 @@ export const clusterUpdate: CliCommand = {
 async function act(context: CliContext, call: Call, cluster: Cluster, file: EditedFile): Promise<Performed | number> {
   const { machines } = await cluster.observe({ swarm: false }, context.signal);
   if (call.flag("--no-apply") || machines.every(({ machine }) => machine === undefined)) {
-    await endIfDryRun(context, `write ${file.change.path}`);
+    wouldDo(context, `write ${file.change.path}`);
     await cluster.file.write(file, context.signal);
     return exitCodes.done;
   }
@@ -68,8 +69,9 @@ async function act(context: CliContext, call: Call, cluster: Cluster, file: Edit
   if (context.globals.json) say(context, text.trimEnd());
   else printText(context, text);
   refuseBlocked(plan);
+  await listDeletedData(context, overrides, cluster, destroyedBy(plan));
   if (!(await approveRemovals(context, plan))) return exitCodes.declined;
-  await endIfDryRun(context, `write ${file.change.path} and apply the change`);
+  wouldDo(context, `write ${file.change.path} and apply the change`);
   const question = { text: "Save the file and apply the change?", what: "applying the new file" };
   if (!(await confirm(context, question))) return exitCodes.declined;
   return {

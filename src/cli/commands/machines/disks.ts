@@ -58,7 +58,7 @@ export const diskRm: CliCommand = {
     const some = count(disks.length, "disk");
     const lines = disks.map((disk) => `  ${diskName(disk)} (${disk.sizeGiB} GiB, cluster ${disk.clusterId})`);
     say(context, `${some} will be deleted, with all data:\n${lines.join("\n")}`);
-    await endIfDryRun(context, `delete ${some}: ${disks.map(diskName).join(" ")}`);
+    endIfDryRun(context, `delete ${some}: ${disks.map(diskName).join(" ")}`);
     if (!(await confirm(context, { text: `Delete ${some}?`, what: `deleting ${some}` }))) return exitCodes.declined;
     await cluster.disks.remove(
       disks.map(({ id }) => id),

@@ -6,7 +6,7 @@ import { alreadyText, count } from "../../arguments/units.ts";
 import { selectNames } from "../../arguments/values.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { type NamedWork, planForNodes, settleGuard, workOnNamed } from "../../named-work.ts";
 import { perform } from "../../perform.ts";
@@ -98,12 +98,6 @@ function powerCommand({ action, doing, done, state, ...more }: PowerTexts): CliC
           action !== "start" &&
           servicesAffected(context, action === "stop" || call.flag("--together"))),
         would: action === "restart" && call.flag("--engine") ? "restart Docker Engine on" : action,
-        check: ({ machines }, names) =>
-          machines.check(
-            names,
-            { kind: action, ...(action !== "start" && agreed(call)), ...(action === "restart" && restarting(call)) },
-            context.signal,
-          ),
         ...(action === "start" ? {} : { guard: action === "restart" ? restartKind(restarting(call)) : action }),
         run: async ({ machines }, names, accepted) => {
           const how = { ...(action === "start" ? {} : agreed(call)), ...accepted };
@@ -150,9 +144,7 @@ export const resize: CliCommand = {
       const accepted = await settleGuard(context, cluster, names, { kind: "resize", size }, intro);
       if (!accepted) return exitCodes.declined;
       const options = { ...agreed(call), ...accepted, size, file };
-      await endIfDryRun(context, `resize ${what}`, () =>
-        cluster.machines.check(names, { ...options, kind: "resize" }, context.signal),
-      );
+      wouldDo(context, `resize ${what}`);
       const outcome = await cluster.machines.resize(names, options, context.signal);
       return {
         outcome,

@@ -8,7 +8,8 @@ import { alreadyText, count } from "../../arguments/units.ts";
 import { pickMachines } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { listDeletedData } from "../../deleted-data.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { acceptedBy, acceptNoSpare, confirmNamed } from "../../named-work.ts";
 import { perform } from "../../perform.ts";
@@ -96,15 +97,14 @@ export async function removeByName(call: Call, context: CliContext, texts: Remov
     if (present.length > 0 && !context.globals.dryRun) intro.add(`${doing} ${what}`);
     const copies = await copyForecast(context, call, cluster, { names: present, removed: true });
     intro.add(...(await shortageLines(context, cluster, { names: present, emit: intro.emit, copies })));
+    await listDeletedData(context, { ...agreedByForce(call), ...copying(call) }, cluster, present);
     intro.printIfAsking();
     if (present.length > 0 && !(await confirmNamed(context, ask, present))) return exitCodes.declined;
     intro.add(...guardLines(report));
     intro.printIfAsking();
     if (!(await acceptNoSpare(context, report))) return exitCodes.declined;
     const overrides = { ...agreedByForce(call), ...copying(call), ...acceptedBy(report), shown: idsOf(machines) };
-    await endIfDryRun(context, `${ask.toLowerCase()} ${present.length > 0 ? what : `no ${thing}`}`, () =>
-      cluster.machines.check(present, { ...overrides, kind: "remove" }, context.signal),
-    );
+    wouldDo(context, `${ask.toLowerCase()} ${present.length > 0 ? what : `no ${thing}`}`);
     const outcome = await cluster.machines.remove(present, { ...overrides, file }, context.signal);
     return {
       outcome,

@@ -1,5 +1,6 @@
 import { BeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
+import { inspecting } from "../../../util/read-only.ts";
 import { dryRun } from "../../arguments/options.ts";
 import { exactlyOne, selectNames } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
@@ -7,7 +8,7 @@ import type { CliContext } from "../../context.ts";
 import { contextArguments, runDockerContext } from "../../docker/context.ts";
 import { shellLines, shellOf, shellOption } from "../../docker/shell-env.ts";
 import { tlsEndpoint } from "../../docker/tls-endpoint.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
@@ -27,7 +28,7 @@ export const active: CliCommand = {
     await using cluster = await openCluster(context);
     if (call.args.length > 0) {
       const name = exactlyOne(await selectNames(cluster, call.args, context.signal), "belt active");
-      await endIfDryRun(context, `make ${name} the active node`);
+      wouldDo(context, `make ${name} the active node`);
       await cluster.nodes.setActive(name);
     }
     printText(context, `${await cluster.nodes.active(context.signal)}\n`);
@@ -67,7 +68,7 @@ async function valuesFor(context: CliContext, machine: string | undefined): Prom
 
 /** Whether docker has a context with this name. */
 export async function hasDockerContext(context: CliContext, name: string): Promise<boolean> {
-  return (await runDockerContext(context, ["inspect", name])) === exitCodes.done;
+  return (await inspecting(() => runDockerContext(context, ["inspect", name]))) === exitCodes.done;
 }
 
 /** Creates a docker context for the cluster. */
@@ -93,9 +94,10 @@ export const dockerContext: CliCommand = {
     await using cluster = await openCluster(context);
     const isThere = await hasDockerContext(context, cluster.name);
     const action = call.flag("--remove") ? "remove" : isThere ? "update" : "create";
-    await endIfDryRun(context, `${action} the docker context ${cluster.name}`);
+    wouldDo(context, `${action} the docker context ${cluster.name}`);
     if (action === "remove") {
       const code = isThere ? await runDockerContext(context, ["rm", "--force", cluster.name]) : exitCodes.done;
+      endIfDryRun(context);
       say(
         context,
         isThere ? `Removed the docker context ${cluster.name}.` : `There is no docker context ${cluster.name}.`,

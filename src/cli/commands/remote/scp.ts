@@ -7,7 +7,7 @@ import { count } from "../../arguments/units.ts";
 import { selectMachines } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
@@ -38,7 +38,7 @@ export const scp: CliCommand = {
     const program = await context.io.host.findProgram("scp");
     if (program === undefined) throw noScp();
     const views = await selectMachines(cluster, names, context.signal);
-    await endIfDryRun(
+    wouldDo(
       context,
       `copy ${call.args.slice(0, -1).join(" ")} to ${call.args.at(-1)}, with ${count(names.length, "machine")}: ${names.join(" ")}`,
     );

@@ -10,7 +10,7 @@ import { dryRun, now } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { forCluster } from "../../for-cluster.ts";
 import { logsOf } from "../../log/logs-of.ts";
@@ -60,14 +60,10 @@ export const rolloutPause: CliCommand = {
     await using cluster = await openCluster(context);
     if (context.globals.dryRun) {
       const rollout = await cluster.state.rollout(context.signal);
-      await endIfDryRun(
-        context,
-        rollout?.state === "under way"
-          ? `pause \`${rollout.command}\` after its current machine`
-          : "pause nothing: no rollout is under way",
-      );
+      wouldDo(context, `pause \`${rollout?.command}\` after its current machine`);
     }
     const { command, user, host } = await cluster.state.pauseRollout(context.signal);
+    endIfDryRun(context);
     say(context, `\`${command}\` run by ${user} on ${host} pauses after its current machine.`);
   },
 };
@@ -138,10 +134,15 @@ export const rolloutResume: CliCommand = {
       say(context, quoteCommand(["belt", ...(status?.next ?? [])]));
       const accepted = await showRest(context, cluster, rollout);
       const machines = count(rollout.targets.length, "machine");
-      await endIfDryRun(context, `resume the rollout on ${machines}`);
+      wouldDo(context, `resume the rollout on ${machines}`);
       const question = { text: `Resume it on ${machines}?`, what: "resuming the rollout" };
       if (!accepted || !(await confirm(context, question))) return exitCodes.declined;
-      const options = { acceptNoSpare: true, acceptPause: true, outsideWindow: call.flag("--now"), ...accepted };
+      const options = {
+        acceptNoSpare: true,
+        acceptPause: true,
+        outsideWindow: call.flag("--now") || context.globals.dryRun,
+        ...accepted,
+      };
       const outcome = await cluster.resumeRollout(options, context.signal);
       const unchanged = "Nothing was left to change";
       return { outcome, done: "Finished the rollout", unchanged, next: "belt status" };

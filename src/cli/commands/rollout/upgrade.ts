@@ -11,6 +11,7 @@ import { count, parseDuration } from "../../arguments/units.ts";
 import { selectMachines } from "../../arguments/values.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, say } from "../../output.ts";
@@ -95,26 +96,26 @@ export async function upgrade(context: CliContext, call: Call, target: Target): 
   const { noun, ask, asking, done, unchanged } = texts[target.what];
   const hold = call.text("--hold");
   const holdMs = hold === undefined ? undefined : parseDuration(hold, "--hold");
-  if (call.flag("--dry-run")) {
-    await using cluster = await openCluster(context);
-    const { views } = await targetsFor(context, cluster, call.args);
-    const names = views.map(({ name }) => name);
-    const { upgrades, current, warnings = [] } = await shownPlan(context, cluster, { names, target });
-    if (context.globals.json) printJson(context, { cluster: cluster.name, upgrades, current, warnings });
-    else if (upgrades.length === 0) say(context, `${unchanged}${currentText(current)}.`);
-    return exitCodes.done;
-  }
-  if (call.flag("--wait-for-window")) await untilWindow(context, call.args);
+  const { dryRun, json } = context.globals;
+  if (call.flag("--wait-for-window") && !dryRun) await untilWindow(context, call.args);
   return await perform(context, async (cluster) => {
     const { views, off } = await targetsFor(context, cluster, call.args);
     const names = views.map(({ name }) => name);
-    const { upgrades, current } = await shownPlan(context, cluster, { names, target });
+    const { upgrades, current, warnings = [] } = await shownPlan(context, cluster, { names, target });
+    wouldDo(context, (ended) => {
+      if (json) printJson(ended, { cluster: cluster.name, upgrades, current, warnings });
+      else if (upgrades.length === 0) say(ended, `${unchanged}${currentText(current)}.`);
+    });
     const what = count(upgrades.length, noun);
     const text = `${ask} ${what}${upgrades.length === 1 ? "" : " one after another"}?`;
     if (upgrades.length > 0 && !(await confirm(context, { text, what: `${asking} ${what}` })))
       return exitCodes.declined;
     const shown = views.filter((view) => upgrades.some((one) => one.name === view.name));
-    const approval = { ...agreed(call), outsideWindow: call.flag("--now"), actions: actionsOn("upgrade", shown) };
+    const approval = {
+      ...agreed(call),
+      outsideWindow: call.flag("--now") || dryRun,
+      actions: actionsOn("upgrade", shown),
+    };
     const options = { ...approval, ...target, holdMs };
     const outcome = await cluster.machines.upgrade(names, options, context.signal);
     const summary = { done: `${done} ${what}`, unchanged: `${unchanged}${currentText(current)}` };

@@ -5,7 +5,7 @@ import { visibleLine } from "../../../util/text/visible.ts";
 import { dryRun } from "../../arguments/options.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { notesTo, openCluster } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
 import { diffLines } from "./stacks.ts";
@@ -25,10 +25,10 @@ export const serviceRestart: CliCommand = {
   json: "lines",
   run: async (call, context) => {
     const names = [...new Set(call.args)];
-    await previewIfDryRun(context, `restart ${names.join(", ")}`, (services) =>
+    const rest = await previewIfDryRun(context, `restart ${names.join(", ")}`, (services) =>
       services.planRestart(names, waitOf(call), context.signal),
     );
-    return await waiting(call, context, async ({ services }, wait, warned) => ({
+    return await waiting(call, rest, async ({ services }, wait, warned) => ({
       outcome: await services.restart(names, wait, context.signal),
       done: `Restarted ${names.join(", ")}${warned()}`,
       unchanged: "Nothing changed",
@@ -55,10 +55,10 @@ export const serviceScale: CliCommand = {
       Object.entries(replicas)
         .map(([name, count]) => `${name} ${word} ${count}`)
         .join(", ");
-    await previewIfDryRun(context, `scale ${each("to")}`, (services) =>
+    const rest = await previewIfDryRun(context, `scale ${each("to")}`, (services) =>
       services.planScale(replicas, waitOf(call), context.signal),
     );
-    return await waiting(call, context, async ({ services }, wait, warned) => ({
+    return await waiting(call, rest, async ({ services }, wait, warned) => ({
       outcome: await services.scale(replicas, wait, context.signal),
       done: `Scaled ${each("to")}${warned()}`,
       unchanged: `Nothing changed: ${each("is already scaled to")}`,
@@ -84,15 +84,18 @@ function replicasIn(args: readonly string[]): Readonly<Record<string, number>> {
   return Object.fromEntries(replicas);
 }
 
+/** Shows the changes in a dry run, and resolves with a context in which the operation does not repeat the warnings. */
 async function previewIfDryRun(
   context: CliContext,
   would: string,
   planOf: (services: Services) => Promise<ServicesPlan>,
-): Promise<void> {
-  if (!context.globals.dryRun) return;
+): Promise<CliContext> {
+  if (!context.globals.dryRun) return context;
   await using cluster = await openCluster(context, notesTo(context));
   const plan = await planOf(cluster.services);
   for (const line of diffLines(plan, context)) say(context, line);
   for (const warning of plan.warnings) say(context, `Warning: ${warning}`);
-  await endIfDryRun(context, plan.services.length > 0 ? would : `${would}, which changes nothing`);
+  if (plan.services.length === 0) endIfDryRun(context, `${would}, which changes nothing`);
+  wouldDo(context, would);
+  return { ...context, say: () => {} };
 }

@@ -9,7 +9,7 @@ import { count } from "../../arguments/units.ts";
 import { firstArgument } from "../../arguments/values.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { notesTo, openCluster } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
@@ -79,7 +79,7 @@ function subjectOf({ name, services }: StackFiles): string {
   return services ? `${name} (only ${services.join(", ")})` : name;
 }
 
-/** With `--dry-run`, shows the changes to a stack and ends the command. */
+/** With `--dry-run`, shows the changes to a stack and ends the command: a refusal is a part of that result, with exit code 0. */
 async function previewIfDryRun(
   context: CliContext,
   would: string,
@@ -91,10 +91,7 @@ async function previewIfDryRun(
   const lines = diffLines(diff, context);
   for (const line of lines) say(context, line);
   for (const line of warningLines(diff)) say(context, line);
-  await endIfDryRun(
-    context,
-    lines.length > 0 ? `${would} with these changes` : `${would}, which changes no service's spec`,
-  );
+  endIfDryRun(context, lines.length > 0 ? `${would} with these changes` : `${would}, which changes no service's spec`);
 }
 
 function warningLines({ warnings, refusals = [] }: StackDiff): readonly string[] {
@@ -303,7 +300,7 @@ export const stackRm: CliCommand = {
         context.globals.yes && !context.globals.dryRun
           ? {}
           : ((await stacks.list(context.signal)).find((one) => one.name === name) ?? {});
-      await endIfDryRun(
+      wouldDo(
         context,
         `remove the stack ${name} of cluster ${cluster}, with ${count(services.length, "service")}, and its networks, secrets and configs`,
       );

@@ -1,15 +1,14 @@
+import type { Cluster } from "../../../api/types.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
-import { allowDataLoss, copying, copyVolumes, refuseLeavingData } from "../../arguments/options.ts";
+import { allowDataLoss, copying, copyVolumes } from "../../arguments/options.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
-import { selectNames } from "../../arguments/values.ts";
-import type { Call, CliCommand } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { exitCodes } from "../../exit-code.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { emptying, workOnNamed } from "../../named-work.ts";
-import { openCluster } from "../../open-cluster.ts";
 import { printJson, say } from "../../output.ts";
-import { copyForecast, moveLines } from "../../render/forecast.ts";
+import { copyForecast } from "../../render/forecast.ts";
 
 const defaultTimeout = "5m";
 
@@ -42,32 +41,28 @@ export const evacuate: CliCommand = {
       force: call.flag("--force"),
       deadlineMs: parseDuration(call.text("--timeout") ?? defaultTimeout, "--timeout"),
     };
-    if (call.flag("--dry-run")) return await dryRun(context, call);
     return await workOnNamed(context, {
       ranges: call.args,
       doing: "Evacuating",
       would: "evacuate",
       ...emptying(context, undefined, (cluster, names) => copyForecast(context, call, cluster, { names })),
-      run: async (cluster, names) => ({
-        outcome: await cluster.nodes.evacuate(names, options, context.signal),
-        done: `Evacuated ${count(names.length, "node")}`,
-        unchanged: "Nothing changed: no tasks run on these nodes",
-        next: quoteCommand(["belt", "swarm", "activate", compressNames(names)]),
-      }),
+      run: async (cluster, names) => {
+        if (context.globals.dryRun) await showPlan(context, cluster, names);
+        return {
+          outcome: await cluster.nodes.evacuate(names, options, context.signal),
+          done: `Evacuated ${count(names.length, "node")}`,
+          unchanged: "Nothing changed: no tasks run on these nodes",
+          next: quoteCommand(["belt", "swarm", "activate", compressNames(names)]),
+        };
+      },
     });
   },
 };
 
-/** Shows what would happen. If a guard refuses, it fails as it would without the flag. */
-async function dryRun(context: CliContext, call: Call): Promise<number> {
-  await using cluster = await openCluster(context);
-  const names = await selectNames(cluster, call.args, context.signal);
-  const plan = await cluster.nodes.planEvacuation(names, context.signal);
-  const { moves, bound } = plan;
-  const { lines, stays } = await copyForecast(context, call, cluster, { names });
-  for (const line of [...moveLines(moves.filter(stays)), ...lines]) say(context, line);
+/** The result of a dry run. It comes before a refusal, which it explains. */
+async function showPlan(context: CliContext, cluster: Cluster, names: readonly string[]): Promise<void> {
+  const { moves, bound } = await cluster.nodes.planEvacuation(names, context.signal);
   if (context.globals.json) printJson(context, { cluster: cluster.name, machines: names, moves, bound });
   else if (moves.length === 0) say(context, "No tasks run on these nodes.");
-  if (!call.flag("--copy-volumes")) await refuseLeavingData(call, plan);
-  return exitCodes.done;
+  wouldDo(context, () => {});
 }

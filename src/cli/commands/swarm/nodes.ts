@@ -7,7 +7,7 @@ import { BeltError } from "../../../util/errors.ts";
 import { parseRanges, subject } from "../../../util/ranges/ranges.ts";
 import { agreed, allowBadEngine, allowDataLoss, dryRun, refuseLeavingData } from "../../arguments/options.ts";
 import { alreadyText, count } from "../../arguments/units.ts";
-import { exactlyOne, firstArgument, quotedNames, selectNames } from "../../arguments/values.ts";
+import { exactlyOne, firstArgument, quotedNames } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import { emptying, planForNodes, workOnNamed } from "../../named-work.ts";
 import type { Performed } from "../../perform.ts";
@@ -24,7 +24,6 @@ export const swarmInit: CliCommand = {
       ranges: call.args,
       doing: "Creating a swarm on",
       would: "create a swarm on",
-      check: async (_cluster, names) => exactlyOne(names, "belt swarm init"),
       run: async (cluster, names) => {
         const name = exactlyOne(names, "belt swarm init");
         const outcome = await cluster.nodes.init(name, context.signal);
@@ -57,7 +56,6 @@ export const swarmJoin: CliCommand = {
       ranges: joining,
       doing: `Joining to the swarm of ${leader}:`,
       would: `join to the swarm of ${leader}, as ${role}s,`,
-      check: (cluster) => selectNames(cluster, [leader], context.signal),
       run: async (cluster, names) => ({
         outcome: await cluster.nodes.join(names, options, context.signal),
         done: `Joined ${count(names.length, role)} to the swarm of ${leader}`,
@@ -140,7 +138,6 @@ export const swarmLabel: CliCommand = {
       ranges: call.args.filter((arg) => !isLabel(arg)),
       doing: "Labeling",
       would: "change the labels of",
-      check: (cluster, names) => requireMembers(cluster, names, context.signal),
       run: async (cluster, names) => {
         const already = `${subject(names, "already has", "already have")} these labels`;
         const outcome = await cluster.nodes.change(names, { change }, context.signal);
@@ -174,15 +171,14 @@ function nodeCommand({ kind, doing, done, already, guard, moves = false, ...help
         ranges: call.args,
         doing,
         would: kind === "leave" ? "remove from the swarm" : kind,
-        check: async (cluster, names) => {
-          if (kind !== "leave") await requireMembers(cluster, names, context.signal);
-          const plan = moves && (await planForNodes(cluster, names, context.signal));
-          if (plan) await refuseLeavingData(call, plan);
-        },
         movesTasks: moves,
         ...(kind === "drain" ? emptying(context, movesAsDrained) : {}),
         ...(guard === undefined ? {} : { guard }),
         run: async (cluster, names, accepted) => {
+          // Nodes are emptied in turn, so a dry run would end before the data guard of the second.
+          const plan =
+            context.globals.dryRun && moves && names.length > 1 && (await planForNodes(cluster, names, context.signal));
+          if (plan) await refuseLeavingData(call, plan);
           const engine = kind === "promote" && { allowBadEngine: call.flag("--allow-bad-engine") };
           const options = { ...(moves && agreed(call)), ...engine, ...accepted, change: { kind } };
           return summary(
@@ -194,14 +190,6 @@ function nodeCommand({ kind, doing, done, already, guard, moves = false, ...help
         },
       }),
   };
-}
-
-/** For a dry run: refuses machines outside the swarm, as the change would. */
-async function requireMembers(cluster: Cluster, names: readonly string[], signal: AbortSignal): Promise<void> {
-  const observed = await cluster.observe({ swarm: true }, signal);
-  (await import("../../../core/plan/no-swarm.ts")).requireNodes(observed);
-  const { nodeOf, pickViews } = await import("../../../core/plan/pick.ts");
-  for (const view of pickViews(names, observed.machines)) nodeOf(view);
 }
 
 /** Only `drain.how: at-once` in the file stops all tasks before they start elsewhere. */

@@ -3,9 +3,8 @@ import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
 import { dryRun } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
-import { selectNames } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { perform } from "../../perform.ts";
 
 /** Sends images to nodes, without a registry. */
@@ -44,9 +43,7 @@ export const push: CliCommand = {
     return await perform(context, async (cluster) => {
       const images = call.args.length > 0 ? call.args.join(", ") : `all images in ${file}`;
       const where = options.to ? compressNames(options.to) : "all nodes";
-      await endIfDryRun(context, `send ${images} to ${where} of cluster ${cluster.name}`, () =>
-        selectNames(cluster, ranges, context.signal),
-      );
+      wouldDo(context, `send ${images} to ${where} of cluster ${cluster.name}`);
       const outcome = await cluster.push(call.args, options, context.signal);
       const sent = outcome.nodes.flatMap(({ images }) => images);
       const [references, nodes] = [new Set(sent.map(({ reference }) => reference)), outcome.nodes.length];

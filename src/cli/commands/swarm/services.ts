@@ -6,7 +6,7 @@ import { count, parseDuration } from "../../arguments/units.ts";
 import { firstArgument } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, say } from "../../output.ts";
@@ -91,9 +91,7 @@ export const rollback: CliCommand = {
     const service = firstArgument(call);
     const timeoutMs = parseDuration(call.text("--timeout") ?? defaultTimeout, "--timeout");
     return await perform(context, async ({ nodes }) => {
-      await endIfDryRun(context, `undo the last update of the service ${service}`, () =>
-        nodes.checkRollback(service, context.signal),
-      );
+      wouldDo(context, `undo the last update of the service ${service}`);
       return {
         outcome: await nodes.rollback(service, { timeoutMs }, context.signal),
         done: `Rolled back ${service}`,

@@ -8,7 +8,7 @@ import { naturalCompare } from "../../../util/ranges/natural-compare.ts";
 import { dryRun } from "../../arguments/options.ts";
 import { rotates } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
@@ -78,12 +78,13 @@ export const swarmTokens: CliCommand = {
     await using cluster = await openCluster(context);
     const { manager } = await viewSwarm(cluster, context.signal);
     const engine = await cluster.machines.engine(manager, context.signal);
-    await endIfDryRun(context, `${rotate ? "replace" : "print"} the join tokens of ${cluster.name}`);
+    wouldDo(context, `${rotate ? "replace" : "print"} the join tokens of ${cluster.name}`);
     if (rotate) {
       await cluster.rotation.tokens(context.signal);
       say(context, "The old tokens no longer work; nodes that have joined stay. See the new ones: belt swarm tokens");
       return exitCodes.done;
     }
+    endIfDryRun(context);
     const { workerToken, managerToken } = await engine.swarm.inspect(context.signal);
     if (call.flag("--quiet")) printText(context, `${workerToken.reveal()}\n`);
     else printText(context, `worker   ${workerToken.reveal()}\nmanager  ${managerToken.reveal()}\n`);

@@ -2,7 +2,7 @@ import { compressNames } from "../../../util/ranges/ranges.ts";
 import { dryRun } from "../../arguments/options.ts";
 import { rotates } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { workOnNamed } from "../../named-work.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
@@ -49,9 +49,10 @@ export const swarmUnlockKey: CliCommand = {
   run: async (call, context) => {
     const rotate = rotates(call, "belt swarm unlock-key");
     await using cluster = await openCluster(context);
-    const key = await cluster.nodes.unlockKey({ rotate: rotate && !context.globals.dryRun }, context.signal);
+    wouldDo(context, `${rotate ? "replace" : "print"} the unlock key of ${cluster.name}`);
+    const key = await cluster.nodes.unlockKey({ rotate }, context.signal);
     if (!key) throw (await import("../../../ops/rotate/swarm-keys.ts")).noAutolock(cluster.name);
-    await endIfDryRun(context, `${rotate ? "replace" : "print"} the unlock key of ${cluster.name}`);
+    endIfDryRun(context);
     if (rotate) say(context, "The unlock key was replaced. See the new one: belt swarm unlock-key");
     else printText(context, `${key.reveal()}\n`);
   },

@@ -2,7 +2,7 @@ import { BeltError } from "../../../util/errors.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
 import { dryRun } from "../../arguments/options.ts";
 import type { CliCommand } from "../../command.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
@@ -29,7 +29,7 @@ export const cp: CliCommand = {
     if (from.path === "" || to.path === "")
       throw new BeltError("usage.invalid", "a path is empty", { hint: "belt cp FILE web.1:/tmp/" });
     await using cluster = await openCluster(outer);
-    await endIfDryRun(outer, `copy ${args[0]} to ${args[1]}`, () => cluster.tasks.list([task], {}, outer.signal));
+    wouldDo(outer, `copy ${args[0]} to ${args[1]}`);
     return await stoppable(outer, async (context) => {
       const copy = from.task === undefined ? cluster.tasks.copyTo : cluster.tasks.copyFrom;
       const { skipped } = await copy(task, { from: from.path, to: to.path }, context.signal);

@@ -5,7 +5,7 @@ import { parseDuration } from "../../arguments/units.ts";
 import { firstArgument } from "../../arguments/values.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { notesTo, openCluster } from "../../open-cluster.ts";
@@ -92,9 +92,7 @@ export const run: CliCommand = {
       startTimeoutMs: timeout === undefined ? undefined : parseDuration(timeout, "--timeout"),
     };
     await using cluster = await openCluster(context, notesTo(context));
-    await endIfDryRun(context, `start one new task of ${firstArgument(call)}, and remove it when it has ended`, () =>
-      cluster.tasks.list([firstArgument(call)], {}, context.signal),
-    );
+    wouldDo(context, `start one new task of ${firstArgument(call)}, and remove it when it has ended`);
     context.endHeartbeat?.(); // the wait for the task reports by itself
     const terminal = isInteractive(call, context, options) ? terminalOf(call, context) : undefined;
     // Unasked, belt would take the lines of a `while read` loop, or let a command wait for input that never ends.

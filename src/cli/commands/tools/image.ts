@@ -4,7 +4,7 @@ import { dryRun } from "../../arguments/options.ts";
 import { count, durationText } from "../../arguments/units.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { quiet } from "../../open-cluster.ts";
 import { printJson, printTable, say } from "../../output.ts";
@@ -40,9 +40,10 @@ export const imageBake: CliCommand = {
     try {
       await using images = await context.library.openImages(imageDriver(call), progress.emit);
       const names = call.args.length > 0 ? call.args : ["debian-13-docker"];
+      wouldDo(context, `build ${names.join(", ")}, except what is built already`);
       const isFree = await meetRequirements(context, images);
-      await endIfDryRun(context, `build ${names.join(", ")}, except what is built already`);
       if (isFree) for (const name of names) await bakeOne(context, images, name);
+      endIfDryRun(context);
       await progress.close({ kind: "stopped", outcome: isFree ? "unchanged" : "declined" });
       return isFree ? exitCodes.done : exitCodes.declined;
     } catch (error) {
@@ -101,7 +102,7 @@ export const imageRm: CliCommand = {
   run: async (call, context) => {
     await using opened = await context.library.openImages(imageDriver(call), quiet);
     const images = count(call.args.length, "image");
-    await endIfDryRun(context, `remove ${images}: ${call.args.join(" ")}`);
+    endIfDryRun(context, `remove ${images}: ${call.args.join(" ")}`);
     say(context, `Removing ${images}: ${call.args.join(" ")}`);
     const agreed = await confirm(context, { text: `Remove ${images}?`, what: `removing ${images}` });
     if (!agreed) return exitCodes.declined;

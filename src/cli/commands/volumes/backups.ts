@@ -3,7 +3,7 @@ import { bytesText } from "../../../util/text/bytes-text.ts";
 import { dryRun } from "../../arguments/options.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { notesTo, openCluster, quiet } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
@@ -30,10 +30,11 @@ export const volumeBackup: CliCommand = {
         const plan = await volumes.planBackup(call.args, context.signal);
         for (const line of [
           ...plan.volumes.map((one) => `${one.volume} on ${one.node}: ${one.method}`),
+          ...(plan.expired ?? []).map((one) => `Delete the backup ${one.id} of ${one.volume}, from ${one.at}`),
           ...plan.warnings,
         ])
           say(context, line);
-        await endIfDryRun(context, `back up ${count(plan.volumes.length, "volume")} to ${plan.store}`);
+        endIfDryRun(context, `back up ${count(plan.volumes.length, "volume")} to ${plan.store}`);
       }
       const outcome = await volumes.backUp(call.args, context.signal);
       const done = `Backed up ${count(outcome.backups.length, "volume")} to ${outcome.store}`;
@@ -108,14 +109,18 @@ export const volumeRestore: CliCommand = {
     };
     return await perform(context, async ({ volumes }) => {
       if (context.globals.dryRun) {
+        // Without restic, the backups cannot be listed.
+        wouldDo(
+          context,
+          `install restic on a manager, and restore ${call.args.join(", ") || "the mounted volumes"} if there are backups`,
+        );
         const plan = await volumes.planRestore(wish, context.signal);
         for (const { name, node, backup, services } of plan)
           say(
             context,
             `${name} on ${node}: ${backup.id} from ${backup.at}${services.map((one) => `; restarts ${one}`).join("")}`,
           );
-        if (!wish.replace) (await import("../../../ops/volumes/backup/restore.ts")).refuseReplacing(plan);
-        await endIfDryRun(context, `restore ${count(plan.length, "volume")}`);
+        wouldDo(context, `restore ${count(plan.length, "volume")}`);
       }
       const outcome = await volumes.restore(wish, context.signal);
       const done = `Restored ${outcome.volumes.map(({ name, node }) => `${name} on ${node}`).join(", ")}`;
@@ -143,10 +148,7 @@ export const volumeVerify: CliCommand = {
   json: "lines",
   run: (call, context) =>
     perform(context, async ({ volumes }) => {
-      await endIfDryRun(
-        context,
-        `restore ${call.args.join(", ") || "each volume"} into a scratch volume, and compare it`,
-      );
+      wouldDo(context, `restore ${call.args.join(", ") || "each volume"} into a scratch volume, and compare it`);
       const outcome = await volumes.verify(
         { volumes: call.args, backup: call.text("--backup"), node: call.text("--node") },
         context.signal,

@@ -4,7 +4,7 @@ import { visibleLine } from "../../../util/text/visible.ts";
 import { dryRun } from "../../arguments/options.ts";
 import { ageText, count, parseDuration } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster, quiet } from "../../open-cluster.ts";
 import { printJson, printTable, say } from "../../output.ts";
@@ -82,7 +82,7 @@ export const volumeMove: CliCommand = {
         const plan = await volumes.planMove(wish, context.signal);
         const size = plan?.bytes === undefined ? "" : ` (${bytesText(plan.bytes)})`;
         const stops = plan?.services.length ? `, and stop ${plan.services.join(", ")} for the last changes` : "";
-        await endIfDryRun(
+        wouldDo(
           context,
           plan
             ? `move ${plan.volumes.join(", ")}${size} from ${plan.from} to ${to}${stops}`
@@ -121,7 +121,7 @@ export const volumeRm: CliCommand = {
         context.signal,
       );
       const what = named.map(({ name, node }) => `${name} on ${node}`).join(", ");
-      await endIfDryRun(context, `delete ${what}`);
+      wouldDo(context, `delete ${what}`);
       if (!(await confirm(context, { text: `Delete ${what}, with all files?`, what: `deleting ${what}` })))
         return exitCodes.declined;
       return {

@@ -1,7 +1,8 @@
 import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
+import { inspecting } from "../../../util/read-only.ts";
 import { dryRun } from "../../arguments/options.ts";
 import type { CliCommand } from "../../command.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
@@ -32,11 +33,13 @@ export const watchInstall: CliCommand = {
     const options = { program: call.text("--program"), metrics: call.text("--metrics") };
     const where = compressNames(names);
     return await perform(context, async (cluster) => {
-      const { credentials, notes, file } = await cluster.watch.planInstall(names, options, context.signal);
+      const { credentials, notes, file } = await inspecting(() =>
+        cluster.watch.planInstall(names, options, context.signal),
+      );
       showFileChange(context, file);
       say(context, `These credentials will be stored on ${where}, readable only by root:`);
       for (const line of [...credentials.map((one) => `  - ${one}`), ...notes]) say(context, line);
-      await endIfDryRun(context, `install the watcher on ${where}`);
+      wouldDo(context, `install the watcher on ${where}`);
       const question = { text: `Install the watcher on ${where}?`, what: `copying credentials to ${where}` };
       if (!(await confirm(context, question))) return exitCodes.declined;
       const done = `The watcher of ${cluster.name} runs on ${where}`;
@@ -62,7 +65,7 @@ export const watchUninstall: CliCommand = {
     const named = call.args.length === 0 ? undefined : parseRanges(call.args);
     return await perform(context, async (cluster) => {
       const where = compressNames(named ?? cluster.spec.watch?.machines ?? []);
-      await endIfDryRun(context, `remove the watcher and its credentials from ${where || "no machine"}`);
+      wouldDo(context, `remove the watcher and its credentials from ${where || "no machine"}`);
       return {
         outcome: await cluster.watch.uninstall(named, context.signal),
         done: `The watcher is removed from ${where}`,

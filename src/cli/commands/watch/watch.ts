@@ -3,7 +3,7 @@ import { visibleLine } from "../../../util/text/visible.ts";
 import { dryRun } from "../../arguments/options.ts";
 import { durationText } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
-import { endIfDryRun } from "../../dry-run.ts";
+import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster, quiet } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
@@ -102,10 +102,9 @@ function switching(action: "pause" | "resume", details: string, done: string): C
     changes: () => true,
     run: async (_call, context) => {
       await using cluster = await openCluster(context);
-      await endIfDryRun(context, `${action} the watchers of ${cluster.name}`, () =>
-        cluster.watch.status(context.signal),
-      );
+      wouldDo(context, `${action} the watchers of ${cluster.name}`);
       await cluster.watch[action](context.signal);
+      endIfDryRun(context);
       if (context.globals.json) printJson(context, { cluster: cluster.name, paused: action === "pause" });
       else printText(context, `The watchers of ${cluster.name} ${done}.\n`);
     },

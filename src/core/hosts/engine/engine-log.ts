@@ -12,7 +12,11 @@ export interface LastLog {
 
 /** Reads why an engine did not start. @throws BeltError `ssh.*` */
 export async function readLastLog(connection: Connection, signal: AbortSignal): Promise<LastLog> {
-  const { output } = await runScript(connection, { title: "read the engine's log", text: journalCommand }, signal);
+  const { output } = await runScript(
+    connection,
+    { title: "read the engine's log", readOnly: true, text: journalCommand },
+    signal,
+  );
   return lastLog(output);
 }
 

@@ -108,7 +108,12 @@ export async function findKeptEngine(
   rollout: string,
   signal: AbortSignal,
 ): Promise<KeptEngine | undefined> {
-  const script = { title: "read the engine's saved version and settings", text: findScript, args: [rollout] };
+  const script = {
+    title: "read the engine's saved version and settings",
+    readOnly: true,
+    text: findScript,
+    args: [rollout],
+  };
   const fields = await mustRunScript(connection, script, signal);
   const [was = [], is = [], staying = []] = [fields.get("was"), fields.get("is"), fields.get("staying")];
   const runtime = runtimeIn(fields);

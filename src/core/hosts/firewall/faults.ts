@@ -24,7 +24,7 @@ export async function firewallFaults(
   );
   const results = await mapBounded(hosts, concurrency, async (machine) => {
     const connection = await context.sessions.connect(machine, timeoutMs, signal);
-    const script = { title: "check the firewall", text: inspectScript, deadlineMs: readingDeadlineMs };
+    const script = { title: "check the firewall", readOnly: true, text: inspectScript, deadlineMs: readingDeadlineMs };
     const fields = await mustRunScript(connection, script, signal);
     return { name: machine.name, loaded: field(fields, "loaded"), recorded: field(fields, "recorded") };
   });

@@ -2,6 +2,7 @@ import { z } from "zod";
 import type { Connection } from "../../../ssh/connection.ts";
 import type { Clock } from "../../../util/async/clock.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { inspecting, isReadOnly } from "../../../util/read-only.ts";
 import { engineVersionOf } from "../../plan/engine-versions.ts";
 import { type Fields, field, mustRunScript } from "../steps/script.ts";
 import { flagsIn } from "./engine-flags.ts";
@@ -16,6 +17,7 @@ import { hostScript, modulesScript, peekScript } from "./host-script.ts";
  * @throws BeltError `host.unsupported` if it is not Linux with systemd, `ssh.command-failed` if the answer is cut off.
  */
 export async function readHostFacts(connection: Connection, clock: Clock, signal: AbortSignal): Promise<HostFacts> {
+  if (isReadOnly()) return await peekHostFacts(connection, clock, signal);
   return await factsBy(hostScript, connection, { clock, signal });
 }
 
@@ -26,7 +28,7 @@ export async function peekHostFacts(
   signal: AbortSignal,
   { limits = true } = {},
 ): Promise<HostFacts> {
-  return await factsBy(peekScript(limits), connection, { clock, signal });
+  return await inspecting(() => factsBy(peekScript(limits), connection, { clock, signal }));
 }
 
 /** The part of {@link readHostFacts} that changes something: loads kernel modules, and resolves with those that are missing. */

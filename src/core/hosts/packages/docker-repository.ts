@@ -57,7 +57,11 @@ export async function listDockerRepository(
   url: string,
   signal: AbortSignal,
 ): Promise<readonly PackageVersion[]> {
-  const result = await runApt(host, { title: "look into Docker's repository", text: listScript, args: [url] }, signal);
+  const result = await runApt(
+    host,
+    { title: "look into Docker's repository", readOnly: true, text: listScript, args: [url] },
+    signal,
+  );
   if (result.code !== 0) throw unreadable(host.connection.name, result);
   return readMadison(result.output);
 }

@@ -1,3 +1,4 @@
+import { guardChange } from "../../../util/read-only.ts";
 import { type ClusterContext, emit } from "../../context.ts";
 import type { Session } from "../../sessions.ts";
 import { readyScript } from "../inspect/host-script.ts";
@@ -12,6 +13,7 @@ export async function installTools(
   { title, packages }: { readonly title: string; readonly packages: readonly string[] },
   signal: AbortSignal,
 ): Promise<void> {
+  guardChange(`${title} on ${machine.name}`);
   const note = (message: string): void => emit(context, { event: "note", machine: machine.name, message });
   const found = await mustRunScript(connection, { title: "see whether apt is free", text: readyScript }, signal);
   const facts = { cloudInit: field(found, "cloudInit"), aptHolder: field(found, "aptHolder") || undefined };

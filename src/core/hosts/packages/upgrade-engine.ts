@@ -22,7 +22,7 @@ export async function findUpgrade(
   desired: string | undefined,
   signal: AbortSignal,
 ): Promise<EngineUpgrade> {
-  const script = { title: "look for newer engines", text: findScript };
+  const script = { title: "look for newer engines", readOnly: true, text: findScript };
   const result = await runApt(host, script, signal);
   const { connection } = host;
   if (result.code !== 0) throw installFailed(connection.name, `cannot ${script.title}`, result);

@@ -20,7 +20,7 @@ export async function findHostUpgrade(
   host: AptHost,
   signal: AbortSignal,
 ): Promise<HostUpgrade & { readonly heldBack: readonly string[] }> {
-  const script = { title: "look for newer packages", text: findScript };
+  const script = { title: "look for newer packages", readOnly: true, text: findScript };
   const fields = await mustRunApt(host, script, signal);
   const packages = fields.get("package") ?? [];
   const heldBack = runtimeIn(fields).flatMap((one) => (packages.includes(one.package) ? [] : [one.package]));

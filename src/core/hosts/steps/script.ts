@@ -1,5 +1,6 @@
 import type { Connection, ExecResult } from "../../../ssh/connection.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { guardCommand, inspecting } from "../../../util/read-only.ts";
 
 /** A POSIX shell script that is sent over stdin and runs as root. */
 export interface Script {
@@ -10,6 +11,8 @@ export interface Script {
   readonly args?: readonly string[];
   /** In milliseconds; 60,000 by default. A slow host gets longer. */
   readonly deadlineMs?: number;
+  /** Whether it changes nothing. A dry run ends before any other script. */
+  readonly readOnly?: boolean;
 }
 
 /** The values that a script reported with `say key value`: every value of each key, in order. */
@@ -32,14 +35,16 @@ export function secondsFor(usual: number, ...connections: readonly Connection[])
 
 /** Runs a script in one round trip. A script that fails is a result; a connection that fails is an error. */
 export async function runScript(connection: Connection, script: Script, signal: AbortSignal): Promise<ScriptResult> {
-  const result = await connection.exec(["sh", "-s", "--", ...(script.args ?? [])], {
-    stdin: scriptSource(script),
-    sudo: true,
-    deadlineMs: Math.max(script.deadlineMs ?? 60_000, connection.patienceMs ?? 0),
-    mayWaitLonger: true,
-    signal,
-  });
-  return readResult(result);
+  if (!script.readOnly) guardCommand(`${script.title} on ${connection.name}`);
+  const run = () =>
+    connection.exec(["sh", "-s", "--", ...(script.args ?? [])], {
+      stdin: scriptSource(script),
+      sudo: true,
+      deadlineMs: Math.max(script.deadlineMs ?? 60_000, connection.patienceMs ?? 0),
+      mayWaitLonger: true,
+      signal,
+    });
+  return readResult(await inspecting(run));
 }
 
 /**

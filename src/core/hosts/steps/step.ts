@@ -8,6 +8,7 @@ import type { Effect, Phase } from "../../../state/events.ts";
 import type { ClusterEngine } from "../../../state/journal/state.ts";
 import type { Engine, ManagerAddresses } from "../../../swarm/engine.ts";
 import type { Clock } from "../../../util/async/clock.ts";
+import { inspecting } from "../../../util/read-only.ts";
 import type { Surroundings } from "../../plan/bridge-pools.ts";
 import type { HostFacts } from "../inspect/facts.ts";
 import type { Script } from "./script.ts";
@@ -123,7 +124,7 @@ export interface Step {
 /** Builds a step whose `run` calls `look`, then the `act` that `look` returned, if any. */
 export function inspectingFirst(step: Omit<Step, "run">): Step {
   const run: Step["run"] = async (context, signal) => {
-    const { act, detail } = await step.look(context, signal);
+    const { act, detail } = await inspecting(() => step.look(context, signal));
     return act ? await act(context, signal) : { effect: "unchanged", detail };
   };
   return { ...step, run };

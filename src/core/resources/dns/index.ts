@@ -2,6 +2,7 @@ import type { DnsPlugin, DnsSpec, Zone } from "../../../providers/dns/dns.ts";
 import { findDnsService } from "../../../providers/dns/registry.ts";
 import type { ResourceKind, ResourceProblem, ResourceScope } from "../../../providers/resources/resource.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
+import { guardMethods } from "../../../util/read-only.ts";
 import { balancerOf, findBalancer } from "../balancer.ts";
 import type { ResourceContext, Standing } from "../scope.ts";
 import type { Destinations } from "./answers.ts";
@@ -27,8 +28,8 @@ export async function dnsKind(
       hint: `Install the package beltkit-provider-${place.provider}, or give its path under "providers" in the cluster file.`,
     });
   const note = (message: string): void => emit({ event: "note", at: clock.now(), message });
-  const findZone: FindZone = (zone, signal) =>
-    plugin.zone({ clock, env, random, note }, { zone, options: place.options }, signal);
+  const findZone: FindZone = async (zone, signal) =>
+    guardMethods(await plugin.zone({ clock, env, random, note }, { zone, options: place.options }, signal), ["list"]);
   const base = { zone: place.zone, abilities: plugin };
   const wishOf = async (scope: ResourceScope, signal: AbortSignal): Promise<ZoneWish> => {
     const { clusterId, machines, service, onlyFollows } = scope;

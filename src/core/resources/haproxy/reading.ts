@@ -66,7 +66,7 @@ report() {
 
 /** Reads a machine in one round trip, and changes nothing. @throws BeltError `ssh.*` */
 export async function readHaproxy(connection: Connection, signal: AbortSignal): Promise<Reading> {
-  const script = { title: "read HAProxy", text: `${reportFunction}\nreport`, deadlineMs: 20_000 };
+  const script = { title: "read HAProxy", readOnly: true, text: `${reportFunction}\nreport`, deadlineMs: 20_000 };
   return parseReading(await mustRunScript(connection, script, signal));
 }
 

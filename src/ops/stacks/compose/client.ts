@@ -5,6 +5,7 @@ import { withDeadline } from "../../../util/async/deadline.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { fileIdentity, writeFileAtomic } from "../../../util/fs/files.ts";
 import { findProgram, programFolders } from "../../../util/fs/host-files.ts";
+import { inspecting } from "../../../util/read-only.ts";
 import { parseJson } from "../../../util/text/json.ts";
 import type { StackFiles } from "../types.ts";
 import { openRecorder, type Recorded } from "./recorder.ts";
@@ -96,7 +97,7 @@ export async function askClient(
       signal,
       (inner) => {
         const words = ["stack", "deploy", ...flags, "--resolve-image=never", ...login, ...named, stack.name];
-        return host.run([...client, ...words], { ...options, signal: inner });
+        return inspecting(() => host.run([...client, ...words], { ...options, signal: inner })); // it talks only to the recorder
       },
     );
   const first = await deploy("--detach");

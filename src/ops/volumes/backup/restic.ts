@@ -6,6 +6,7 @@ import { newerFormat } from "../../../swarm/format.ts";
 import { forAll } from "../../../util/async/concurrency.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
+import { inspecting, isReadOnly } from "../../../util/read-only.ts";
 import { parseJson } from "../../../util/text/json.ts";
 import { type Job, runJob, withBridge } from "../job.ts";
 import { incomingName, type VolumeHost } from "../volume-host.ts";
@@ -179,9 +180,9 @@ say damaged yes`;
     await this.host.install("restic", signal);
     const title = `list the backups in ${this.#store.name}`;
     // Without their statistics, twice as many fit into what a command may print. No heartbeat can break a short line.
-    const text = `limit=120; restic snapshots --no-lock --json --tag ${wholeTag} --tag ${draftTag} >"$job/list" &&
+    const text = `limit=120; restic snapshots --no-lock ${isReadOnly() ? "--no-cache " : ""}--json --tag ${wholeTag} --tag ${draftTag} >"$job/list" &&
   sed 's/,"summary":{[^}]*}//g' "$job/list" | base64 -w 4000 | while read -r part; do say list "$part"; done`;
-    const fields = await this.run({ title, text }, signal).catch((error: unknown) => {
+    const fields = await inspecting(() => this.run({ title, text }, signal)).catch((error: unknown) => {
       if (!isAbsent(error)) throw error;
     });
     const { success, data } = snapshotsSchema.safeParse(

@@ -88,7 +88,7 @@ export async function restoreVolumes(
 }
 
 /** @throws BeltError `guard.data` if one of these volumes replaces data. */
-export function refuseReplacing(volumes: readonly RestoredVolume[]): void {
+function refuseReplacing(volumes: readonly RestoredVolume[]): void {
   const replaced = volumes.flatMap(({ name, node, replaces }) => (replaces ? `${name} on ${node}` : []));
   if (replaced.length > 0)
     throw new BeltError("guard.data", `the restore would replace the data in ${replaced.join(", ")}`, {

@@ -15,6 +15,7 @@ import { releaseReturned } from "../../drain/held-services.ts";
 import { backupCommand, updateVolumeRecord } from "../record.ts";
 import { ServiceGroup, usualStartMs } from "../services.ts";
 import { hostOf, refuseMoving, type Survey, survey } from "../survey.ts";
+import type { VolumeHost } from "../volume-host.ts";
 import { draftFlags, draftTag, Restic, type VolumeBackup, wholeTag } from "./restic.ts";
 import { type Method, methodsOf, type Unit, unitsIn } from "./select.ts";
 import { storeOf } from "./store.ts";
@@ -28,6 +29,8 @@ export interface VolumeBackupPlan {
   readonly store: string;
   readonly volumes: readonly Pick<VolumeBackup, "volume" | "node" | "method">[];
   readonly warnings: readonly string[];
+  /** The backups that `keep` deletes afterwards. If they cannot be listed, a warning says so. */
+  readonly expired?: readonly VolumeBackup[];
 }
 
 /** The result of a backup of volumes. */
@@ -42,17 +45,29 @@ export async function planBackup(
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<VolumeBackupPlan> {
-  const { name: store } = await storeOf(context);
+  const store = await storeOf(context);
   const seen = await survey(context, signal);
   const { units, omitted } = unitsIn(seen, names);
-  for (const { host } of units) await host.lacks("restic", signal);
+  let reader: VolumeHost | undefined;
+  for (const { host } of units) if (!(await host.lacks("restic", signal))) reader = host;
   const all = units.flatMap((unit) => methodsOf(seen, unit).methods.map((one) => ({ ...one, node: unit.host.name })));
+  const keep = units.length > 0 ? context.spec.backup?.volumes?.keep : undefined;
+  const listing =
+    keep && reader && (await new Restic(context, store, reader).list(signal).catch(() => signal.throwIfAborted()));
+  const own = listing ? listing.backups.filter(({ cluster }) => cluster === context.spec.name) : [];
+  const at = new Date(context.deps.clock.now()).toISOString();
+  const coming = units.flatMap(({ host, volumes }) =>
+    volumes.map((volume) => ({ id: "", volume, machineId: host.session.machine.id, at })),
+  );
+  const expired = new Set(expiredOf([...coming, ...own], keep).map(({ id }) => id));
   return {
-    store,
+    store: store.name,
+    expired: own.filter(({ id }) => expired.has(id)),
     volumes: all.map(({ volume, node, method }) => ({ volume, node, method })),
     warnings: [
       ...all.flatMap(({ warning }) => warning ?? []),
       ...omitted.map(omittedText),
+      ...(keep && !listing ? [`the backups that keep: ${keep} would delete could not be listed`] : []),
       ...seen.silent.map(({ why }) => why),
     ],
   };
@@ -273,8 +288,15 @@ function machineOfHost({ managers }: Survey, hostname: string): string {
 }
 
 /** By machine, so that the backups of an empty volume on a successor never push out those of the machine that was lost. */
-function seriesIn(backups: readonly VolumeBackup[]): readonly (readonly VolumeBackup[])[] {
+function seriesIn<T extends Dated>(backups: readonly T[]): readonly (readonly T[])[] {
   return [...Map.groupBy(backups, ({ volume, machineId }) => `${volume} ${machineId}`).values()];
+}
+
+type Dated = Pick<VolumeBackup, "at" | "id" | "machineId" | "volume">;
+
+function expiredOf(backups: readonly Dated[], keep: string | undefined): readonly { readonly id: string }[] {
+  const timed = (series: readonly Dated[]) => series.map(({ id, at }) => ({ id, at: Date.parse(at) }));
+  return keep === undefined ? [] : seriesIn(backups).flatMap((series) => superfluous(timed(series), parseKeep(keep)));
 }
 
 async function forgetOld(
@@ -282,8 +304,7 @@ async function forgetOld(
   { own, drafts }: Readonly<Record<"own" | "drafts", readonly VolumeBackup[]>>,
 ): Promise<void> {
   const { keep } = context.spec.backup?.volumes ?? {};
-  const timed = (series: readonly VolumeBackup[]) => series.map(({ id, at }) => ({ id, at: Date.parse(at) }));
-  const old = keep === undefined ? [] : seriesIn(own).flatMap((series) => superfluous(timed(series), parseKeep(keep)));
+  const old = expiredOf(own, keep);
   const spent = drafts.filter((one) => one.at === at || Date.parse(at) - Date.parse(one.at) > abandonedMs);
   if (old.length + spent.length === 0) return;
   const text = `restic forget --quiet ${old.length > 0 ? "--prune" : ""} ${[...old, ...spent].map(({ id }) => id).join(" ")}`;

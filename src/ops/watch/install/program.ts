@@ -55,7 +55,7 @@ export async function readPlatform(connection: Connection, signal: AbortSignal):
 [ ! -d /run/systemd/system ] || say systemd yes
 say processor "$(uname -m)"
 if node=$(command -v node); then say node "$node"; say version "$("$node" --version 2>/dev/null)"; fi`;
-  const fields = await mustRunScript(connection, { title: "look for Node.js", text }, signal);
+  const fields = await mustRunScript(connection, { title: "look for Node.js", readOnly: true, text }, signal);
   const { name } = connection;
   if (field(fields, "systemd") !== "yes")
     throw new BeltError("host.unfit", `${name} does not run systemd`, { hint: "Choose another machine." });
