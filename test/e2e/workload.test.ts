@@ -226,6 +226,8 @@ it("a dry run can load a manager's state in a throwaway engine, as the plan of a
 
 it("the check of this host finds the cluster, and no problem", async () => {
   const findings = await checkHost({ cwd });
-  expect(findings).toContainEqual({ kind: "ok", name: "state", what: expect.stringContaining(".belt: workload") });
+  expect(findings).toContainEqual(
+    expect.objectContaining({ kind: "ok", name: "state", what: expect.stringContaining(".belt: workload") }),
+  );
   expect(findings.filter(({ kind }) => kind === "problem")).toEqual([]);
 });
