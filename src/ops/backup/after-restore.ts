@@ -21,12 +21,12 @@ export async function reportFailing(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const observed = await observeSwarm(context, signal);
-  const { engine } = observed.leader;
+  const { managers } = observed.leader;
   const known = new Set(earlier.map(({ id }) => id));
-  const failed = (await engine.tasks.failed(signal)).filter(({ id }) => !known.has(id));
+  const failed = (await managers.tasks.failed(signal)).filter(({ id }) => !known.has(id));
   if (failed.length === 0) return [];
   const failing = new Set<string>();
-  for (const judged of judgeAll(await readEvidence(engine, signal))) {
+  for (const judged of judgeAll(await readEvidence(managers, signal))) {
     const { id, name } = judged.service;
     const own = failed.filter(({ serviceId }) => serviceId === id);
     const byNode = Map.groupBy(own, ({ nodeId }) => nodeId);
@@ -40,7 +40,7 @@ export async function reportFailing(
       const message = `the tasks of ${name} keep failing on ${machine}: ${(started[0] ?? tasks[0])?.error}`;
       const runsElsewhere =
         byNode.size === 1 &&
-        (await engine.tasks.list(undefined, signal)).some(
+        (await managers.tasks.list(undefined, signal)).some(
           (task) => task.serviceId === id && task.nodeId !== node.id && task.state === "running",
         );
       if (loops && runsElsewhere && isAlive(node)) {

@@ -165,16 +165,16 @@ async function bringUpRest(
   { backup, watching, again, lost, allowBadEngine = false }: Restoring,
   signal: AbortSignal,
 ): Promise<RestoreOutcome> {
-  const { engine, address: manager, name: first } = await leaderAmong(context, machines, signal);
-  const earlier = await engine.tasks.failed(signal);
-  const { id: swarmId, root } = await engine.swarm.inspect(signal);
-  await followRotations(context, { manager: engine, backup }, signal);
-  await reportKeys(context, { manager: engine, backup }, signal);
+  const { managers, address: manager, name: first } = await leaderAmong(context, machines, signal);
+  const earlier = await managers.tasks.failed(signal);
+  const { id: swarmId, root } = await managers.swarm.inspect(signal);
+  await followRotations(context, { manager: managers, backup }, signal);
+  await reportKeys(context, { manager: managers, backup }, signal);
   const swarm = {
     manager,
     swarmId,
     root,
-    nodes: await engine.nodes.list(signal),
+    nodes: await managers.nodes.list(signal),
   };
   await leadWorkers(context, { machines: workers, results, swarm }, signal);
   // Else `up` would wait half a minute, until the swarm calls down what the provider no longer lists.

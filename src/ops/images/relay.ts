@@ -15,7 +15,6 @@ import {
   referenceOf,
   type StoredImage,
 } from "../../swarm/image-reference.ts";
-import { noManager } from "../../swarm/managers.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { messageOf } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
@@ -50,9 +49,7 @@ export async function openRelay(
   signal: AbortSignal,
 ): Promise<Relay | undefined> {
   const machines = await machinesByName(context, signal);
-  const manager = machines.get(leader.name);
-  if (!manager) throw noManager(`${leader.name} is gone`);
-  const services = await (await reach(context, manager, signal)).calls.list("/services", serviceSchema, signal);
+  const services = await leader.managers.calls.list("/services", serviceSchema, signal);
   const needed = neededBy(services, new Set(holders.flatMap(pushedTo)));
   if (needed.length === 0) return undefined;
   const staging = new Staging(context.deps.clock, signal);

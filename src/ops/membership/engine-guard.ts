@@ -104,8 +104,8 @@ export async function overlayWarnings(
     return node && to !== undefined ? [{ node, to }] : [];
   });
   if ((observed.nodes ?? []).length < 2 || !cutsOverlays(upgrades)) return [];
-  const { engine } = await leaderAmong(context, machinesIn(observed), signal);
-  const names = await engine.swarm.encryptedNetworks(signal);
+  const { managers } = await leaderAmong(context, machinesIn(observed), signal);
+  const names = await managers.swarm.encryptedNetworks(signal);
   if (names.length === 0) return [];
   return [
     `until all nodes are upgraded, these encrypted overlay networks pass no traffic between old and new engines: ${names.join(", ")}`,

@@ -230,8 +230,8 @@ class ShownWait implements Disposable {
 /** The secrets and configs that a swarm has now. Resolves with `undefined`, and says why, if nobody can tell. */
 export async function keptNow(context: LiveCluster, signal: AbortSignal): Promise<readonly StoredObject[] | undefined> {
   try {
-    const { engine } = await leaderAmong(context, await machinesByName(context, signal), signal);
-    return await engine.swarm.stored(signal);
+    const { managers } = await leaderAmong(context, await machinesByName(context, signal), signal);
+    return await managers.swarm.stored(signal);
   } catch (error) {
     signal.throwIfAborted();
     emit(context, { event: "note", message: `secrets and configs could not be compared: ${messageOf(error)}` });

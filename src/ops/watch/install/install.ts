@@ -72,9 +72,9 @@ async function prepare(
   const handover = await handoverOf(context, machines);
   await requireWithoutTasks(context, targets, observed, signal);
   // The edit is published with the whole file, and watchers would act on the rest of it.
-  const { engine } = observed.leader;
-  const { revision } = await readRecord(engine, signal);
-  const applied = revision && (await readRevision(context, engine, revision.digest, signal));
+  const { managers } = observed.leader;
+  const { revision } = await readRecord(managers, signal);
+  const applied = revision && (await readRevision(context, managers, revision.digest, signal));
   if (applied?.text !== (await readSpecText(source, deps)).text)
     throw new BeltError("usage.invalid", "the local cluster file differs from the last applied version", {
       hint: "Apply it first: belt up",
