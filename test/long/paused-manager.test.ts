@@ -24,14 +24,13 @@ it.each([
   ["dockerd", "the engine did not answer GET /_ping within"],
 ])("up goes on without a manager on which these are paused: %s", async (programs, cause) => {
   await pause("mg3", programs);
-  const { code, stderr, durationMs } = await rig.belt("up", "--yes");
-  console.log(durationMs, stderr);
+  const { code, stderr } = await rig.belt("up", "--yes");
   expect(code, stderr).toBe(3);
   expect(stderr).toContain(cause);
   expect(stderr).toContain("verified from a manager");
 });
 
-it("the client goes on with another manager when its own is paused", async () => {
+it("a watch of the tasks goes on while the leader is paused", async () => {
   const { signal } = new AbortController();
   await using cluster = await openCluster({ cwd: `${rig.state}/../..` });
   const listings = cluster.tasks.watch([], {}, signal)[Symbol.asyncIterator]();
