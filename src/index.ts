@@ -35,7 +35,6 @@ export type {
   GuardReport,
   NodeChange,
   Plan,
-  Rung,
 } from "./core/plan/planned.ts";
 export type { ListedDisk } from "./core/resources/disks/kept.ts";
 export type { EditedFile, FileChange, FileEdit } from "./core/run/file-edit.ts";
@@ -154,6 +153,7 @@ export type { ImageChange, StackRevision } from "./swarm/stacks/revisions.ts";
 export type { TaskPort } from "./swarm/tasks/evidence.ts";
 export type { Clock } from "./util/async/clock.ts";
 export { BeltError, type ErrorCode, isBeltError } from "./util/errors.ts";
+export type { Rung, Severity } from "./util/finding.ts";
 export type { ProcessOptions, ProcessResult, RunProcess } from "./util/process/processes.ts";
 export { compressNames, parseRange, parseRanges } from "./util/ranges/ranges.ts";
 export { Secret } from "./util/secret.ts";

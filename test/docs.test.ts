@@ -128,7 +128,7 @@ it("the tutorial's file for a cloud differs from its first one only in the three
 
 it("docs/plan.md and the help of plan explain every class of finding that a plan has", () => {
   const [, union = ""] =
-    /interface Finding \{\n {2}readonly kind:([^;]*);/.exec(textOf("src/core/plan/planned.ts")) ?? [];
+    /interface FindingReport .*\{\n {2}readonly kind:([^;]*);/.exec(textOf("src/util/finding.ts")) ?? [];
   const kinds = [...union.matchAll(/"(\w+)"/g)].map(([, kind = ""]) => kind);
   const ofChecks = ["ok", "unknown"];
   expect(kinds.length).toBeGreaterThan(10);

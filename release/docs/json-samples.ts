@@ -339,7 +339,18 @@ const unused = async (): Promise<never> => {
 
 const library: Partial<Library> = {
   ...libraryOf(cluster),
-  checkHost: async () => [{ kind: "problem", name: "packages", what: "mmdebstrap is missing", fix: "belt up --yes" }],
+  checkHost: async () => [
+    {
+      kind: "problem",
+      name: "packages",
+      what: "mmdebstrap is missing",
+      code: "local.packages",
+      severity: "problem",
+      subject: "packages",
+      commands: [["belt", "up", "--yes"]],
+      fix: "belt up --yes",
+    },
+  ],
   probeHosts: async () => [{ kind: "seen", name: "box1", report }],
   policy: async (_, options) => (options?.dns ? "{ … for DNS … }" : "{ … }"),
   schema: async () => clusterFileJsonSchema({}),

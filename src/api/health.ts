@@ -1,11 +1,11 @@
 import { type ClusterContext, reach } from "../core/context.ts";
 import { installedAs } from "../core/hosts/watcher-files.ts";
 import { machinesIn, type Observed } from "../core/observe/observed.ts";
-import type { Condition } from "../ops/doctor/condition.ts";
+import { type Condition, conditionOf } from "../ops/doctor/condition.ts";
 import { type HealthOptions, type HealthReading, healthOf } from "../ops/doctor/health.ts";
 import { withDeadline } from "../util/async/deadline.ts";
 import { messageOf } from "../util/errors.ts";
-import { quoteCommand } from "../util/process/shell.ts";
+import { belt, type Finding, problem, unknown, warning } from "../util/finding.ts";
 import { compressNames } from "../util/ranges/ranges.ts";
 
 /** How late a backup may be, as a factor of the time between two: making one takes a while. */
@@ -21,16 +21,15 @@ export async function health(
   options: HealthReading,
   signal: AbortSignal,
 ): Promise<readonly Condition[]> {
-  return (
-    await Promise.all([
-      healthOf(context, observed, options, signal),
-      overdueBackup(context, signal),
-      overdueVolumes(context, observed, signal),
-      ofWatcher(context, observed, signal),
-      exposedWatchers(context, observed),
-      ofBalancer(context, observed, options, signal),
-    ])
-  ).flat();
+  const found = await Promise.all([
+    healthOf(context, observed, options, signal),
+    overdueBackup(context, signal),
+    overdueVolumes(context, observed, signal),
+    ofWatcher(context, observed, signal),
+    exposedWatchers(context, observed),
+    ofBalancer(context, observed, options, signal),
+  ]);
+  return found.flat().map(conditionOf);
 }
 
 async function ofBalancer(
@@ -38,24 +37,25 @@ async function ofBalancer(
   observed: Observed,
   { balancer }: HealthOptions,
   signal: AbortSignal,
-): Promise<readonly Condition[]> {
+): Promise<readonly Finding[]> {
   if (!context.spec.balancer) return [];
-  const { balancerConditions, balancerStatus } = await import("../ops/doctor/balancer.ts");
+  const { balancerFindings, balancerStatus } = await import("../ops/doctor/balancer.ts");
   const status = (await balancer) ?? (await balancerStatus(context, machinesIn(observed), signal));
-  return balancerConditions(context, status, observed);
+  return balancerFindings(context, status, observed);
 }
 
 /** Machines with an installed watcher that somebody has opened for tasks without belt. */
-function exposedWatchers({ spec }: ClusterContext, { machines }: Observed): readonly Condition[] {
+function exposedWatchers({ spec }: ClusterContext, { machines }: Observed): readonly Finding[] {
   return machines
     .filter(({ name, node }) => spec.watch?.machines?.includes(name) && node && node.availability !== "drain")
-    .map(({ name }) => ({
-      kind: "problem",
-      name: "nodes",
-      machines: [name],
-      what: `${name} is not drained, and a task there could read the credentials of its watcher`,
-      fix: `belt swarm drain ${name}`,
-    }));
+    .map(({ name }) =>
+      problem(
+        "nodes.watcher-exposed",
+        [name],
+        `${name} is not drained, and a task there could read the credentials of its watcher`,
+        belt("swarm drain", name),
+      ),
+    );
 }
 
 /** A watched cluster that nobody heals. A watcher that is at work renews the lock instead of its heartbeat. */
@@ -63,29 +63,28 @@ async function ofWatcher(
   context: ClusterContext,
   observed: Observed,
   signal: AbortSignal,
-): Promise<readonly Condition[]> {
+): Promise<readonly Finding[]> {
   const manager = machinesIn(observed).get(observed.by ?? "");
   if (!context.spec.watch || !manager) return [];
-  const condition = (kind: Condition["kind"], what: string, fix: string) => [
-    { kind, name: "watcher", what, fix } as const,
-  ];
   const installed = context.spec.watch.machines ?? [];
   const [{ livingWatchers, readRecord }, { swarmHolder }, { stalledWatchers }] = await Promise.all([
     import("../core/shared/record.ts"),
     import("../core/run/lock-state.ts"),
     import("../core/shared/older-watchers.ts"),
   ]);
-  const ask = async (inner: AbortSignal): Promise<readonly Condition[]> => {
+  const ask = async (inner: AbortSignal): Promise<readonly Finding[]> => {
     const { engine } = await reach(context, manager, inner);
     const [record, { nowMs = context.deps.clock.now() }] = await Promise.all([
       readRecord(engine, inner),
       engine.info(inner),
     ]);
     if (record.pausedBy)
-      return condition("warning", `the watchers are paused by ${record.pausedBy}`, "belt watch resume");
+      return [
+        warning("watcher.paused", "watcher", `the watchers are paused by ${record.pausedBy}`, belt("watch resume")),
+      ];
     const stalls = await stalledWatchers(context, { manager: engine, record }, "now", inner);
     const stalled = livingWatchers(record, nowMs).flatMap((id) => stalls.get(id) ?? []);
-    if (stalled.length > 0) return stalled.flatMap(({ what, fix }) => condition("warning", what, fix));
+    if (stalled.length > 0) return stalled;
     const living = livingWatchers(record, nowMs).map((id) => record.watchers[id]?.who);
     const silent = installed.filter((name) => !living.includes(installedAs(name)));
     if (living.length > 0 && silent.length === 0) return [];
@@ -93,15 +92,17 @@ async function ofWatcher(
     if (holder?.command === "belt watch" && !holder.expired) return [];
     if (silent.length > 0) {
       const what = `no watcher on ${compressNames(silent)} has been heard from for three minutes`;
-      const fix = quoteCommand(["belt", "watch", "install", compressNames(silent)]);
-      return condition("warning", living.length > 0 ? what : `${what}, so nothing is healed`, fix);
+      const fix = belt("watch install", compressNames(silent));
+      return [warning("watcher.silent", "watcher", living.length > 0 ? what : `${what}, so nothing is healed`, fix)];
     }
-    return condition("warning", "no watcher has been heard from for three minutes, so nothing is healed", "belt watch");
+    const message = "no watcher has been heard from for three minutes, so nothing is healed";
+    return [warning("watcher.silent", "watcher", message, belt("watch"))];
   };
   const late = { ms: listMs, what: "no answer", patienceMs: () => context.sessions.patienceMs([manager]) };
   return await withDeadline(late, context.deps.clock, signal, ask).catch((error: unknown) => {
     signal.throwIfAborted();
-    return condition("unknown", `cannot tell whether a watcher runs: ${messageOf(error)}`, "belt watch status");
+    const message = `cannot tell whether a watcher runs: ${messageOf(error)}`;
+    return [unknown("watcher.unknown", "watcher", message, belt("watch status"))];
   });
 }
 
@@ -110,28 +111,32 @@ async function overdueVolumes(
   context: ClusterContext,
   observed: Observed,
   signal: AbortSignal,
-): Promise<readonly Condition[]> {
+): Promise<readonly Finding[]> {
   const { everyMs } = context.spec.backup?.volumes ?? {};
   const manager = everyMs === undefined ? undefined : machinesIn(observed).get(observed.by ?? "");
   if (everyMs === undefined || !manager) return [];
-  const { backupCommand: fix, readVolumeRecord } = await import("../ops/volumes/record.ts");
-  const condition = (kind: Condition["kind"], what: string) => [{ kind, name: "backup", what, fix } as const];
+  const { readVolumeRecord } = await import("../ops/volumes/record.ts");
+  const fix = belt("volume backup");
   const late = { ms: listMs, what: "no answer", patienceMs: () => context.sessions.patienceMs([manager]) };
   try {
     const { backedUpAt } = await withDeadline(late, context.deps.clock, signal, async (inner) =>
       readVolumeRecord((await reach(context, manager, inner)).engine, inner),
     );
-    if (backedUpAt === undefined) return condition("warning", "no backup of all volumes has passed yet");
+    if (backedUpAt === undefined)
+      return [warning("backup.volumes-missing", "volumes", "no backup of all volumes has passed yet", fix)];
     const isLate = context.deps.clock.now() - Date.parse(backedUpAt) > everyMs * grace;
-    return isLate ? condition("warning", `the last backup of all volumes is from ${backedUpAt.slice(0, 19)}Z`) : [];
+    const message = `the last backup of all volumes is from ${backedUpAt.slice(0, 19)}Z`;
+    return isLate ? [warning("backup.volumes-overdue", "volumes", message, fix)] : [];
   } catch (error) {
     signal.throwIfAborted();
-    return condition("unknown", `cannot tell how old the backups of volumes are: ${messageOf(error)}`);
+    return [
+      unknown("backup.unknown", "volumes", `cannot tell how old the backups of volumes are: ${messageOf(error)}`, fix),
+    ];
   }
 }
 
 /** What is wrong if the cluster file says how often backups are made, and the newest is older. */
-async function overdueBackup(context: ClusterContext, signal: AbortSignal): Promise<readonly Condition[]> {
+async function overdueBackup(context: ClusterContext, signal: AbortSignal): Promise<readonly Finding[]> {
   const { spec, deps } = context;
   const { name, backup } = spec;
   if (backup?.everyMs === undefined) return [];
@@ -140,28 +145,21 @@ async function overdueBackup(context: ClusterContext, signal: AbortSignal): Prom
     import("../ops/backup/store.ts"),
   ]);
   const { place } = storeOf(context, deps);
-  const condition = (kind: Condition["kind"], what: string) => [{ kind, name: "backup", what } as const];
   try {
     const late = { ms: listMs, what: "no answer" };
     const [newest] = await withDeadline(late, deps.clock, signal, (inner) => backupsIn(place, name, inner));
-    if (!newest) return condition("warning", `there is no backup of ${name} in ${place.name}; belt backup makes one`);
-    if (newest.at < (await context.keyring.rotatedMs()))
-      return condition(
-        "warning",
-        `the newest backup of ${name} has keys that were replaced since; belt backup makes a new one`,
-      );
+    if (!newest)
+      return [warning("backup.missing", name, `there is no backup of ${name} in ${place.name}; belt backup makes one`)];
+    const outdated = `the newest backup of ${name} has keys that were replaced since; belt backup makes a new one`;
+    if (newest.at < (await context.keyring.rotatedMs())) return [warning("backup.old-keys", name, outdated)];
     const ageMs = deps.clock.now() - newest.at;
     if (ageMs <= backup.everyMs * grace) return [];
     const age = `${Math.floor(ageMs / 3_600_000)} h old`;
-    return condition(
-      "warning",
-      `the newest backup of ${name} is ${age}; belt backup timer prints a timer that makes them`,
-    );
+    const overdue = `the newest backup of ${name} is ${age}; belt backup timer prints a timer that makes them`;
+    return [warning("backup.overdue", name, overdue)];
   } catch (error) {
     signal.throwIfAborted();
-    return condition(
-      "unknown",
-      `cannot tell how old the newest backup of ${name} is: ${place.name}: ${messageOf(error)}`,
-    );
+    const message = `cannot tell how old the newest backup of ${name} is: ${place.name}: ${messageOf(error)}`;
+    return [unknown("backup.unknown", name, message)];
   }
 }

@@ -10,6 +10,7 @@ import { lastAlerts } from "../ops/watch/alerts.ts";
 import { Watcher, type WatchOptions } from "../ops/watch/watcher.ts";
 import { requireAuthority } from "../state/keys/keys.ts";
 import { BeltError } from "../util/errors.ts";
+import { type Classified, reportOf } from "../util/finding.ts";
 import { serveText } from "../util/net/serve-text.ts";
 import { inspecting } from "../util/read-only.ts";
 import { storeOf } from "./backup-store.ts";
@@ -27,7 +28,7 @@ export interface WatchStatus {
     readonly ageMs: number;
     readonly isAlive: boolean;
     /** Set if it is known to heal nothing, whatever its heartbeat says: why, and the command that renews it. */
-    readonly stalled?: { readonly what: string; readonly fix: string } | undefined;
+    readonly stalled?: (Classified & { readonly what: string; readonly fix: string }) | undefined;
   }[];
   /** The repairs that were begun on machines that are not well again. */
   readonly tries: readonly { readonly machine: string; readonly restarts: number; readonly creates: number }[];
@@ -123,7 +124,8 @@ export function watchOn(context: ClusterContext, openAs: OpenAs): Watch {
         readRecord(engine, signal),
         engine.info(signal),
       ]);
-      const stalls = await stalledWatchers(context, { manager: engine, record }, "now", signal);
+      const found = await stalledWatchers(context, { manager: engine, record }, "now", signal);
+      const stalls = new Map([...found].map(([id, one]) => [id, { ...reportOf(one), fix: `${one.fix}` }]));
       const living = livingWatchers(record, nowMs);
       return {
         revision: { by: revision.by, at: revision.at },

@@ -1,5 +1,6 @@
 import type { Cluster } from "../api/types.ts";
 import type { Observed } from "../core/observe/observed.ts";
+import { findingLine } from "../util/finding.ts";
 import type { CliContext } from "./context.ts";
 
 /** Whatever endangers the managers, as text. Measuring their disks takes some seconds. */
@@ -13,5 +14,5 @@ export async function warningsOf(
     cluster.warnings(observed, { measures }, signal),
     cluster.backups.strayManagers(observed, signal),
   ]);
-  return [...risks, ...strays.map(({ what, fix }) => `${what}. ${fix}`)];
+  return [...risks, ...strays.map(findingLine)];
 }

@@ -48,6 +48,9 @@ describe("belt doctor", () => {
       [
         {
           check: "cluster shop",
+          code: "guard.removal",
+          severity: "warning",
+          subject: "cluster shop",
           state: "warning",
           found: "belt up would refuse: this would remove node2",
           next: "Confirm.",

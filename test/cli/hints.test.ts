@@ -6,13 +6,16 @@ import { parseCall } from "../../src/cli/arguments/parse.ts";
 import { aboutCluster, forCluster } from "../../src/cli/for-cluster.ts";
 import { findCommand, topCommands } from "../../src/cli/program.ts";
 import { BeltError } from "../../src/util/errors.ts";
+import { belt as beltCommand } from "../../src/util/finding.ts";
+import { quoteCommand } from "../../src/util/process/shell.ts";
+import { type Syntax, syntaxIn, textOf } from "../support/source-syntax.ts";
 import { belt } from "./fakes.ts";
 
 const root = path.resolve(import.meta.dirname, "../..");
 
 /** Where prose goes on behind a command: `belt up makes it again`. Words of options and operands are none of these. */
 const prose =
-  /[;,.:)]? (?:calls|makes|takes|prints|lists|shows|joins|goes|installs|works|begins|finds|brings|removes|which|to|that|so|it|is|and|or|adds|keeps|in|the|lists|for|first|again|loads|overrides|raises|then|changes|where|until)\b.*$|[;,.)?](?: .*)?$|\s*[<>|].*$/;
+  /[;,.:)]? (?:calls|makes|takes|prints|lists|shows|joins|goes|installs|works|begins|finds|brings|removes|which|to|that|so|it|is|and|or|adds|keeps|in|the|lists|for|first|again|loads|overrides|raises|then|changes|where|until|will|would|has)\b.*$|[;,.)?"]+(?: .*)?$|\s*[<>|].*$/;
 
 /** The commands that a text tells to type, without the prose around them. */
 function commandsIn(text: string): readonly string[] {
@@ -48,22 +51,66 @@ async function textsIn(folder: string, ending: string): Promise<readonly (readon
 const golden = (await textsIn("test/golden", ".txt")).flatMap(([file, text]) =>
   commandsIn(text).map((command) => [command, file] as const),
 );
-/** The words of hints, with a name in place of what is put in when they are told. */
-const hints = (await textsIn("src", ".ts")).flatMap(([file, text]) =>
-  [...text.matchAll(/\b(?:hint|next|fix)\b[^"`\n]*\n?\s*(?:"((?:[^"\\\n]|\\.)*)"|`((?:[^`\\]|\\.)*)`)/g)]
-    .flatMap(([, plain, template]) =>
-      commandsIn((plain ?? template ?? "").replaceAll("\\`", " ").replaceAll(/\$\{[^}]*\}/g, "x1")),
-    )
-    .map((command) => [command, file] as const),
-);
+const syntax = syntaxIn(/\bbelt\b/, ["Literal", "TemplateLiteral", "CallExpression"]);
+const calls = (name: string) => syntax.filter(({ node }) => node.callee?.name === name);
+const withFindings = new Set(syntax.flatMap(({ file, node }) => (textOf(node).endsWith("/finding.ts") ? file : [])));
+
+function isInHint({ node, parent }: Syntax): boolean {
+  return /^(next|fix)$|hint/i.test((node.key ?? node.id)?.name ?? "") || (parent !== undefined && isInHint(parent));
+}
+
+/** Texts that name a command without telling anyone to type it as it stands. */
+const mentions = /its first belt stack deploy|with belt cp from .*|to belt rm, scale|powered off with belt stop/;
+
+/** The commands in the words of all hints, and in any text but the help of a file that makes findings. */
+const hints = syntax
+  .filter((one) => isInHint(one) || (withFindings.has(one.file) && one.parent?.node.key?.name !== "details"))
+  .flatMap(({ file, node }) =>
+    commandsIn(textOf(node).replace(mentions, "")).map((command) => [command, file] as const),
+  );
+
+/** A list that is spread counts as two arguments. */
+const wordsOf = (args: readonly Syntax["node"][]) =>
+  args.flatMap((one) => (one.type === "SpreadElement" ? ["x1", "x2"] : textOf(one)));
+
+const fixes = calls("belt").map(({ file, node }) => {
+  const [words, ...args] = wordsOf(node.arguments);
+  return [`${beltCommand(words, ...args)}`, file] as const;
+});
+
+/** Commands that errors quote from a list. Those with a variable name or length cannot be checked. */
+const quoted = calls("quoteCommand").flatMap(({ file, node }) => {
+  const words = wordsOf(node.arguments[0].elements ?? []);
+  return words[0] === "belt" && !/^(swarm )?x1/.test(words.slice(1).join(" ")) && !words.includes("x2")
+    ? [[quoteCommand(words), file] as const]
+    : [];
+});
+
+describe("the commands of fixes", () => {
+  it("are found", () => {
+    expect(fixes.length).toBeGreaterThan(80);
+  });
+
+  it.each([...new Map(fixes)])("%s (%s) parses", async (command) => {
+    await parsed(command);
+  });
+
+  it.each(["belt swarm drian x1", "belt up --allow-removal", "belt swarm drain", "belt doctor x1", "belt x1"])(
+    "%s would fail",
+    async (command) => {
+      await expect(parsed(command)).rejects.toMatchObject({ code: "usage.invalid" });
+    },
+  );
+});
 
 describe("commands in hints", () => {
   it("are found", () => {
     expect(golden.length).toBeGreaterThan(20);
-    expect(hints.length).toBeGreaterThan(60);
+    expect(hints.length).toBeGreaterThan(300);
+    expect(quoted.length).toBeGreaterThan(20);
   });
 
-  it.each([...new Map([...golden, ...hints])])("%s (%s) is one that belt takes", async (command) => {
+  it.each([...new Map([...golden, ...hints, ...quoted])])("%s (%s) is one that belt takes", async (command) => {
     await parsed(command);
   });
 

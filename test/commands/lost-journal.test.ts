@@ -64,6 +64,9 @@ it("the plan of a new cluster tells of one with the same name, which would go on
   expect(alike).toEqual([
     {
       kind: "namesake",
+      code: "cluster.namesake",
+      severity: "problem",
+      subject: "memory",
       name: "memory",
       what: "already has a cluster named shop, which this folder does not manage: mg1",
       fix: `if it is yours and its .belt folder was lost: belt refresh --id ${theirs}`,

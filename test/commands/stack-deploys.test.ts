@@ -255,7 +255,8 @@ describe("an update to an image without a digest", () => {
     await running(lacking, lacking);
     const state = () => [stacks.spec("shop_web"), stacks.stored(), stacks.running()];
     const [before, stack] = [state(), await files({ web: { image } })];
-    const { refusals } = await world.with((cluster) => cluster.stacks.diff(stack, signal));
+    const { refusals, findings } = await world.with((cluster) => cluster.stacks.diff(stack, signal));
+    expect(findings).toMatchObject([{ code: "placement.no-image", severity: "problem", subject: "shop_web" }]);
     expect(refusals).toEqual([expect.stringContaining(image)]);
     expect(await failure({ web: { image } })).toMatchObject({
       code: "stack.failed",

@@ -1,10 +1,11 @@
 import type { Condition } from "../../ops/doctor/condition.ts";
+import { findingLine } from "../../util/finding.ts";
 import { forCluster } from "../for-cluster.ts";
 import { briefNames, fewServices, firstLines, gather } from "./many.ts";
 
 /** A condition on one line, with what to type next. */
-export function conditionLine({ what, fix }: Condition, cluster: string | undefined): string {
-  return fix === undefined ? what : `${what}. Next: ${forCluster(fix, cluster)}`;
+export function conditionLine({ what, fix = "" }: Condition, cluster: string | undefined): string {
+  return findingLine({ what, fix: forCluster(fix, cluster) });
 }
 
 /** A line for each condition. If many services have one, those that are alike share a line, with the first as an example. */

@@ -1,5 +1,4 @@
-import type { Finding } from "../../core/plan/planned.ts";
-import { findingLine } from "../../ops/doctor/ladder/fault.ts";
+import { type FindingReport, findingLine } from "../../util/finding.ts";
 import { forCluster } from "../for-cluster.ts";
 import { withBriefNames } from "./many.ts";
 
@@ -7,7 +6,7 @@ import { withBriefNames } from "./many.ts";
 const mostShown = 16;
 
 /** The findings of the diagnosis among these, as every command prints them. Not wrapped: a broken command cannot be pasted. */
-export function faultLines(findings: readonly Finding[], cluster?: string): readonly string[] {
+export function faultLines(findings: readonly FindingReport[], cluster?: string): readonly string[] {
   const faults = findings.filter(({ rung }) => rung !== undefined);
   const lines = faults
     .slice(0, mostShown)

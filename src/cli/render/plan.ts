@@ -2,7 +2,6 @@ import { amount } from "../../core/machines/price.ts";
 import type {
   Blocker,
   Change,
-  Finding,
   Plan,
   PlannedEngine,
   PlannedFallback,
@@ -10,6 +9,7 @@ import type {
   Price,
 } from "../../core/plan/planned.ts";
 import { healthLine, isHealthy } from "../../core/plan/swarm-health.ts";
+import type { FindingReport } from "../../util/finding.ts";
 import { count } from "../arguments/units.ts";
 import { faultLines } from "./faults.ts";
 import { briefNames, gather, withBriefNames } from "./many.ts";
@@ -59,7 +59,7 @@ export function blockerText(blocker: Blocker): string {
   return blocker.hint === undefined ? refusalText(blocker) : `${refusalText(blocker)}\n  ${blocker.hint}`;
 }
 
-function isShown({ message }: Blocker, findings: readonly Finding[]): boolean {
+function isShown({ message }: Blocker, findings: readonly FindingReport[]): boolean {
   return findings.some((finding) => isRefusal(finding) && message.includes(finding.what));
 }
 
@@ -109,24 +109,24 @@ function priceText({ currency, hourly, unknown, resources = [] }: Price): string
 }
 
 /** Whether a provider would refuse what `up` asks of it. */
-function isRefusal({ kind, byUp }: Finding): boolean {
+function isRefusal({ kind, byUp }: FindingReport): boolean {
   return kind === "requirement" && byUp !== true;
 }
 
 /** What `up` would fail with. */
-const pressing: ReadonlySet<Finding["kind"]> = new Set(["requirement", "problem"]);
+const pressing: ReadonlySet<FindingReport["kind"]> = new Set(["requirement", "problem"]);
 
 /**
  * Mismatches between the file, the machines and the swarm, each with one way to fix it: first those with which `up` would fail. Equal
  * ones are one row. Those of the diagnosis come before, each as a line.
  */
-export function findingsText(findings: readonly Finding[], width?: number): string {
+export function findingsText(findings: readonly FindingReport[], width?: number): string {
   const { faults = [], others = [] } = Object.groupBy(findings, ({ rung }) => (rung ? "faults" : "others"));
   const lines = faultLines(faults).map((line) => `${line}\n`);
   return lines.join("") + (others.length === 0 ? "" : findingsTable(others, width));
 }
 
-function findingsTable(findings: readonly Finding[], width?: number): string {
+function findingsTable(findings: readonly FindingReport[], width?: number): string {
   const groups = gather(findings, ({ name, kind, what, fix = "" }) => ({ name, kind, text: `${what}\n${fix}` }));
   const rows = groups
     .toSorted((left, right) => Number(pressing.has(right.first.kind)) - Number(pressing.has(left.first.kind)))

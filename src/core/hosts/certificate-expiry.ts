@@ -2,12 +2,11 @@ import path from "node:path";
 import { readCertificate } from "../../pki/fits.ts";
 import type { ClusterFolder } from "../../state/home/home.ts";
 import { authorityFile, authorityKeyFile, operatorHere } from "../../state/keys/keys.ts";
+import { belt, type Finding, finding } from "../../util/finding.ts";
 import { ownerOf, readTextIfThere } from "../../util/fs/files.ts";
-import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import type { Observed } from "../observe/observed.ts";
 import { settingsLabel } from "../plan/owned-labels.ts";
-import type { Finding } from "../plan/planned.ts";
 import { certificateFile } from "./steps/paths.ts";
 import { decodedField, type Fields } from "./steps/script.ts";
 import { findRoot } from "./swarm-state.ts";
@@ -104,31 +103,32 @@ export function judgeExpiries(expiries: readonly Expiry[], nowMs: number): reado
     const what = `${subject} ${isOver ? "expired" : "expires"} on ${day(first)}`;
     // Without a client certificate, all of belt still works.
     const kind = isOver && first.of !== "client" ? "problem" : "warning";
-    return [{ kind, name: "certificates", machines, what, fix }];
+    const found = finding(kind, isOver ? "certificates.expired" : "certificates.expiring", machines, what, fix);
+    return [{ ...found, subject: found.subject || first.of }];
   });
 }
 
 function renewalOf({ of, operator }: Expiry, names: string, isOver: boolean) {
   switch (of) {
     case "authority":
-      return { subject: "the cluster's certificate authority", fix: "belt rotate ca --now" };
+      return { subject: "the cluster's certificate authority", fix: belt("rotate ca --now") };
     case "client":
-      return { subject: "your client certificate", fix: "belt env" };
+      return { subject: "your client certificate", fix: belt("env") };
     case "granted": {
-      const command = operator === undefined ? "belt export cluster.age" : `belt access add ${operator}`;
+      const command = operator === undefined ? "belt export cluster.age" : belt("access add", operator);
       return {
         subject: "your client certificate",
         fix: `Ask whoever gave you access to send you a new file, made with: ${command}`,
       };
     }
     case "engine":
-      return { subject: `the engine's certificate on ${names}`, fix: "belt up" };
+      return { subject: `the engine's certificate on ${names}`, fix: belt("up") };
     case "swarm-root":
-      return { subject: "the swarm's root certificate", fix: "belt rotate swarm-ca" };
+      return { subject: "the swarm's root certificate", fix: belt("rotate swarm-ca") };
     case "manager":
     case "worker": {
-      const rejoin = of === "manager" ? "belt recover" : "belt up";
-      const fix = isOver ? rejoin : quoteCommand(["belt", "restart", "--engine", names]);
+      const rejoin = of === "manager" ? belt("recover") : belt("up");
+      const fix = isOver ? rejoin : belt("restart --engine", names);
       return { subject: `the swarm certificate of ${names}, which Docker has failed to renew,`, fix };
     }
   }

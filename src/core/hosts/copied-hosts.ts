@@ -1,4 +1,4 @@
-import type { Finding } from "../plan/planned.ts";
+import { type Finding, warning } from "../../util/finding.ts";
 
 /** Tells hosts from their copies: a virtual machine that was cloned keeps the machine ID of the original. */
 export class CopiedHosts {
@@ -9,11 +9,9 @@ export class CopiedHosts {
     const other = this.#names.get(machineId);
     if (machineId !== "" && other === undefined) this.#names.set(machineId, name);
     if (other === undefined || other === name) return undefined;
-    return {
-      kind: "warning",
-      name,
-      what: `this host has the same /etc/machine-id as ${other}, as cloned VMs do, so DHCP may give both the same address`,
-      fix: "generate a new ID on that host: sudo rm -f /etc/machine-id /var/lib/dbus/machine-id && sudo systemd-machine-id-setup && sudo reboot",
-    };
+    const message = `this host has the same /etc/machine-id as ${other}, as cloned VMs do, so DHCP may give both the same address`;
+    const fix =
+      "generate a new ID on that host: sudo rm -f /etc/machine-id /var/lib/dbus/machine-id && sudo systemd-machine-id-setup && sudo reboot";
+    return warning("host.same-machine-id", name, message, fix);
   }
 }

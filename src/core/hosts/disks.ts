@@ -1,8 +1,8 @@
 import type { Connection } from "../../ssh/connection.ts";
+import { type Finding, finding, unknown } from "../../util/finding.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
 import { bytesText } from "../../util/text/bytes-text.ts";
 import { readingDeadlineMs } from "../observe/query-swarm.ts";
-import type { Finding } from "../plan/planned.ts";
 import { onMachines } from "./on-machines.ts";
 import { type Fields, mustRunScript, secondsFor } from "./steps/script.ts";
 import { findRoot } from "./swarm-state.ts";
@@ -55,10 +55,9 @@ const limits = [
 
 /** The full and nearly full disks of a machine, by space or by inodes. Pure. */
 export function judgeDisks(machine: string, disks: readonly Disk[]): readonly Finding[] {
-  const about = { name: "disks", machines: [machine] };
   if (disks.length === 0) {
     const what = `the disks of ${machine} cannot be read`;
-    return [{ ...about, kind: "unknown", what, fix: onMachines([machine], "df", "-h") }];
+    return [unknown("disks.unknown", [machine], what, onMachines([machine], "df", "-h"))];
   }
   return disks.flatMap(({ mount, usedBytes, freeBytes, inodes, freeInodes }) => {
     const measures = [
@@ -72,7 +71,8 @@ export function judgeDisks(machine: string, disks: readonly Disk[]): readonly Fi
       const used = `${Math.floor(100 * (1 - free / all))}% used, ${left} free`;
       const what = `${mount} on ${machine} is ${state} (${used}): enlarge the disk, or free space in its largest folders`;
       const largest = `du -x ${flag} -d 3 ${quoteArgument(mount)} | sort -h | tail -n 20`;
-      return [{ ...about, kind, what, fix: onMachines([machine], largest) }];
+      const fix = onMachines([machine], largest);
+      return [finding(kind, kind === "problem" ? "disks.full" : "disks.nearly-full", [machine], what, fix)];
     });
   });
 }

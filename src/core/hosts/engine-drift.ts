@@ -6,6 +6,7 @@ import { mostKeptConnections } from "../../ssh/connection-pool.ts";
 import { authorityFile } from "../../state/keys/keys.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
+import { advice, type Finding, problemOf } from "../../util/finding.ts";
 import { readTextIfThere } from "../../util/fs/files.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { answerDeadlineMs, type ClusterContext } from "../context.ts";
@@ -13,12 +14,10 @@ import { hasHostFirewall } from "../observe/host-firewall-providers.ts";
 import type { MachineView, Observed, SettingsPart } from "../observe/observed.ts";
 import { surroundingsOf } from "../plan/bridge-pools.ts";
 import { settingsLabel } from "../plan/owned-labels.ts";
-import type { Finding } from "../plan/planned.ts";
 import { awaitingFacts } from "./bootstrap-context.ts";
 import { configureEngine, reading as readingConfiguration } from "./engine/configure-engine.ts";
 import { type Fitness, fitnessByLabel, fitnessOf, misfitsOf } from "./engine/misfits.ts";
 import { peekHostFacts } from "./inspect/host-facts.ts";
-import { problemOf } from "./preview.ts";
 import { type HostReading, readingAhead } from "./read-ahead.ts";
 import { bindsEarlyBy, fittedMtuIn } from "./settings.ts";
 import { settingsDrift } from "./settings-drift.ts";
@@ -125,9 +124,7 @@ function bootAdvice({ spec }: Inspecting, known: ReadonlyMap<string, Inspected>)
     return bootChanges(host).map(({ phrase }) => ({ name: machine.name, phrase }));
   });
   return [...Map.groupBy(due, ({ phrase }) => phrase)].map(([phrase, some]) => ({
-    kind: "advice",
-    name: compressNames(some.map(({ name }) => name)),
-    what: `belt up will ${phrase}`,
+    ...advice("host.boot-settings", compressNames(some.map(({ name }) => name)), `belt up will ${phrase}`),
     byUp: true,
   }));
 }

@@ -1,7 +1,7 @@
-import { quoteCommand } from "../../util/process/shell.ts";
+import { belt, type Command } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 
-/** The command line that runs a command as root on these machines, for a finding's fix. */
-export function onMachines(names: readonly string[], ...argv: readonly string[]): string {
-  return quoteCommand(["belt", "ssh", compressNames(names), "--sudo", "--", ...argv]);
+/** The command that runs a command as root on these machines, for a finding's fix. */
+export function onMachines(names: readonly string[], ...argv: readonly string[]): Command {
+  return belt("ssh", compressNames(names), "--sudo", "--", ...argv);
 }

@@ -1,5 +1,5 @@
-import { type BeltError, isBeltError } from "../../util/errors.ts";
-import type { Finding } from "../plan/planned.ts";
+import { isBeltError } from "../../util/errors.ts";
+import { type Finding, problemOf } from "../../util/finding.ts";
 import { awaitingFacts } from "./bootstrap-context.ts";
 import { readHost } from "./inspect/inspect-host.ts";
 import { type HostReading, readingAhead } from "./read-ahead.ts";
@@ -45,9 +45,4 @@ export async function previewBootstrap(
     }
   }
   return { facts: context.facts, answers, changes, restarts, obstacles: [...obstacles.values()] };
-}
-
-/** An error as a finding about a host. */
-export function problemOf(name: string, { message, hint }: BeltError): Finding {
-  return { kind: "problem", name, what: message, ...(hint === undefined ? {} : { fix: hint }) };
 }

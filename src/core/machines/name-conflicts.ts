@@ -1,8 +1,8 @@
 import { requireJournal } from "../../state/keys/keys.ts";
-import { BeltError } from "../../util/errors.ts";
+import type { BeltError } from "../../util/errors.ts";
+import { belt, type Finding, problem, refusal } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import type { ClusterContext } from "../context.ts";
-import type { Finding } from "../plan/planned.ts";
 
 type NameScope = Pick<ClusterContext, "fleet" | "folder" | "journal" | "spec">;
 
@@ -26,8 +26,8 @@ export async function namesakes(context: NameScope, signal: AbortSignal): Promis
       const machines = await fleet.list([provider], id, signal);
       if (machines.length === 0) return [];
       const what = `already has a cluster named ${spec.name}, which this folder does not manage: ${compressNames(machines.map(({ name }) => name))}`;
-      const fix = `if it is yours and its .belt folder was lost: belt refresh --id ${id}`;
-      return [{ kind: "namesake", name: provider, what, fix }];
+      const fix = `if it is yours and its .belt folder was lost: ${belt("refresh --id", id)}`;
+      return [problem("cluster.namesake", provider, what, fix)];
     });
     return (await Promise.all(others)).flat();
   });
@@ -37,9 +37,10 @@ export async function namesakes(context: NameScope, signal: AbortSignal): Promis
 /** The refusal to create a cluster beside these {@link namesakes}; `undefined` if there are none. */
 export function secondOfName(others: readonly Finding[]): BeltError | undefined {
   if (others.length === 0) return undefined;
-  const what = others.map((other) => `${other.name} ${other.what}`).join("; ");
-  const fixes = others.map(({ fix }) => fix).join("; ");
-  return new BeltError("guard.namesake", what, {
-    hint: `Run belt in the folder that manages that cluster; ${fixes}. For a second cluster, choose another name, such as --set name=NAME, or add --allow-same-name.`,
-  });
+  const named = others.map(({ subject, message, fix }) => ({
+    message: `${subject} ${message}`,
+    fix: `Run belt in the folder that manages that cluster; ${fix}.`,
+  }));
+  const after = ["For a second cluster, choose another name, such as --set name=NAME, or add --allow-same-name."];
+  return refusal("guard.namesake", named, { after });
 }

@@ -1,5 +1,5 @@
 import type { Problem } from "../../providers/provider.ts";
-import { BeltError } from "../../util/errors.ts";
+import { refusal } from "../../util/finding.ts";
 import { type ClusterContext, machinesByName, type ProviderScope } from "../context.ts";
 import { type DesiredMachine, optionsOf, providerSpec } from "../desired.ts";
 import { dockerRepositoryOf } from "../hosts/packages/systems.ts";
@@ -68,11 +68,8 @@ export async function refuseUnmakeable(
 
 /** {@link refuseUnmakeable} for problems that are known already. */
 export function refuseProblems(all: readonly Problem[]): void {
-  const problems = all.filter(({ fix }) => fix === undefined);
-  const [first] = problems;
-  if (!first) return;
-  const message = problems.map((problem) => problem.message).join("; ");
-  throw new BeltError("provider.requirements", message, { hint: first.hint });
+  const unmet = all.flatMap(({ message, hint, fix }) => (fix ? [] : { message, fix: hint }));
+  if (unmet.length > 0) throw refusal("provider.requirements", unmet);
 }
 
 /** The code names of releases, which Docker's repository uses. */

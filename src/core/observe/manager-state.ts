@@ -2,7 +2,17 @@ import type { Machine } from "../../providers/provider.ts";
 import type { Engine, ManagerApi } from "../../swarm/engine.ts";
 import { countsOf, countsText, inBoth, inventoryOf, type SwarmItem, without } from "../../swarm/inventory.ts";
 import { isAlive } from "../../swarm/members.ts";
-import { BeltError, messageOf } from "../../util/errors.ts";
+import { messageOf } from "../../util/errors.ts";
+import {
+  belt,
+  type Classified,
+  type Command,
+  type Finding,
+  problem,
+  refusal,
+  reportOf,
+  unknown,
+} from "../../util/finding.ts";
 import { answerDeadlineMs, type EngineContext, reach } from "../context.ts";
 import { type Loaded, loadState, newestSnapshot, type Snapshot } from "../hosts/load-state.ts";
 import type { MachineView } from "./observed.ts";
@@ -12,13 +22,19 @@ import type { MachineView } from "./observed.ts";
  */
 
 /** What is wrong with a manager's state, and what to do. */
-export interface Damage {
+export interface Damage extends Classified {
   readonly name: string;
   /** A sentence without its full stop. */
   readonly what: string;
   readonly fix: string;
   /** Whether it could not be checked at all. */
   readonly isUnknown?: boolean;
+}
+
+/** The public form of a finding about a manager's state. */
+export function damageOf(found: Finding): Damage {
+  const { kind, fix = "", ...report } = reportOf(found);
+  return { ...report, fix, ...(kind === "unknown" && { isUnknown: true }) };
 }
 
 /** One manager to compare with the leader. */
@@ -38,7 +54,7 @@ export interface Comparing<T extends Loaded> {
 export async function compareState<T extends Loaded>(
   { name, isLeader, swarm, load }: Comparing<T>,
   signal: AbortSignal,
-): Promise<{ readonly sound: T & { readonly items: readonly SwarmItem[] } } | { readonly damage: Damage }> {
+): Promise<{ readonly sound: T & { readonly items: readonly SwarmItem[] } } | { readonly damage: Finding }> {
   let earlier: readonly SwarmItem[] | undefined;
   for (let isLast = false; ; isLast = true) {
     const before = await inventoryOf(swarm, signal);
@@ -59,20 +75,20 @@ export async function compareState<T extends Loaded>(
     // This may be the last copy of what the leader has lost.
     const what = `the swarm's state on ${name} has ${countsText(countsOf(extra))} that the leader lacks, such as ${extra[0]?.name}`;
     const fix = `If these should exist, the leader's state is the damaged one: keep ${name} a manager, and demote the leader with docker node demote. Otherwise, resync ${name}: ${renew(name)}`;
-    return { damage: { name, what, fix } };
+    return { damage: problem("managers.state-differs", name, what, fix) };
   }
 }
 
-function damaged(name: string, isLeader: boolean, how: string): Damage {
+function damaged(name: string, isLeader: boolean, how: string): Finding {
   const fix = isLeader
     ? `Do not restart ${name}: its engine still has the state in memory. First add a manager, which gets a copy: belt swarm promote NAME`
-    : `Resync its state from the leader: ${renew(name)}`;
-  return { name, what: `the swarm's state on ${name} ${how}`, fix };
+    : renew(name).explained("Resync its state from the leader: ");
+  return problem("managers.state-damaged", name, `the swarm's state on ${name} ${how}`, fix);
 }
 
 /** An engine deletes its Raft state when it is demoted. */
-function renew(name: string): string {
-  return `belt swarm demote ${name} && belt swarm promote ${name}`;
+function renew(name: string): Command {
+  return belt("swarm demote", name).and(belt("swarm promote", name));
 }
 
 type Seen = Pick<MachineView, "machine" | "node">;
@@ -85,7 +101,7 @@ export async function damagedFollowers(
   context: EngineContext,
   views: readonly Seen[],
   signal: AbortSignal,
-): Promise<readonly Damage[]> {
+): Promise<readonly Finding[]> {
   const alive = views.flatMap(({ machine, node }) => (machine && node && isAlive(node) ? [{ machine, node }] : []));
   const leader = alive.find(({ node }) => node.manager?.leader)?.machine;
   const followers = alive.map(({ machine }) => machine).filter((machine) => machine !== leader);
@@ -129,7 +145,7 @@ async function snapshotOn(
   }
 }
 
-async function examine(context: EngineContext, machine: Machine, signal: AbortSignal): Promise<readonly Damage[]> {
+async function examine(context: EngineContext, machine: Machine, signal: AbortSignal): Promise<readonly Finding[]> {
   const { name } = machine;
   try {
     const { connection, engine: swarm } = await reach(context, machine, signal);
@@ -145,9 +161,8 @@ async function examine(context: EngineContext, machine: Machine, signal: AbortSi
   } catch (error) {
     signal.throwIfAborted();
     const what = `the swarm's state on ${name} cannot be checked (${messageOf(error)})`;
-    return [
-      { name, what, fix: `Fix that error, or make ${name} a worker: belt swarm demote ${name}`, isUnknown: true },
-    ];
+    const fix = `Fix that error, or make ${name} a worker: ${belt("swarm demote", name)}`;
+    return [unknown("managers.state-unknown", name, what, fix)];
   }
 }
 
@@ -174,15 +189,6 @@ export async function guardElection(
 ): Promise<void> {
   if (!going.some(({ node }) => node?.manager?.leader)) return;
   const damages = await damagedFollowers(context, await readViews(), signal);
-  if (damages.length > 0)
-    throw damageError(
-      "refusing to trigger a leader election, which a manager with damaged or unchecked state could win",
-      damages,
-    );
-}
-
-/** The error for damaged managers. */
-export function damageError(what: string, damages: readonly Damage[]): BeltError {
-  const message = `${what}: ${damages.map((one) => one.what).join("; ")}`;
-  return new BeltError("swarm.damaged", message, { hint: damages.map(({ fix }) => fix).join("\n") });
+  const title = "refusing to trigger a leader election, which a manager with damaged or unchecked state could win: ";
+  if (damages.length > 0) throw refusal("swarm.damaged", damages, { title });
 }

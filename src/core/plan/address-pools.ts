@@ -1,8 +1,8 @@
 import { type ClusterSpec, isNodeSpec, type SwarmSpec } from "../../config/types.ts";
 import { BeltError } from "../../util/errors.ts";
+import { type Finding, warning } from "../../util/finding.ts";
 import { type Ipv4Network, networksOverlap, parseIpv4Network } from "../../util/net/ipv4-network.ts";
 import { bridgePoolsIn, usualBridgePools } from "./bridge-pools.ts";
-import type { Finding } from "./planned.ts";
 
 type Pools = SwarmSpec["addressPools"];
 
@@ -57,7 +57,7 @@ export function ingressFindings(spec: Machines & Pick<ClusterSpec, "swarm">, act
     actual === undefined
       ? `set the size in swarm.addressPools to ${sizeFor(nodes)}, or remove swarm.addressPools`
       : `unless you have already enlarged it, recreate the network ingress with --ingress and a --subnet of /${sizeFor(nodes)}; no service can publish ports meanwhile`;
-  return [{ kind: "warning", name: "swarm", what, fix }];
+  return [warning("swarm.small-ingress", "swarm", what, fix)];
 }
 
 /**

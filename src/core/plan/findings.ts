@@ -3,7 +3,7 @@ import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineOf, nameLabel } from "../../swarm/identity.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { isMember } from "../../swarm/members.ts";
-import { quoteCommand } from "../../util/process/shell.ts";
+import { advice, belt, type Command, type Finding, problem, warning } from "../../util/finding.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 import { isLeftBehind } from "../observe/identity.ts";
 import { type MachineView, machinesIn, type Observed } from "../observe/observed.ts";
@@ -13,14 +13,17 @@ import { closingThem, exposuresOf } from "./exposure.ts";
 import { badEngineFindings } from "./known-bad.ts";
 import { mayHoldLastState } from "./last-state.ts";
 import { availabilityToSet } from "./owned-labels.ts";
-import type { Finding } from "./planned.ts";
 import { swarmFindings } from "./swarm-settings.ts";
 
 /**
  * The mismatches between the cluster file, the provider's machines and the swarm's nodes: each once, with its kind, a
  * description and one fix. Pure.
  */
-export function findingsOf(spec: ClusterSpec, observed: Observed): readonly Finding[] {
+export function findingsOf(
+  spec: ClusterSpec,
+  observed: Observed,
+  refusals: readonly Finding[] = [],
+): readonly Finding[] {
   const desired = new Map(spec.machines.map((machine) => [machine.name, machine]));
   const extras = new Set(spec.extras?.map(({ name }) => name));
   const ofMachines = observed.machines
@@ -28,9 +31,9 @@ export function findingsOf(spec: ClusterSpec, observed: Observed): readonly Find
     .flatMap((view) => findingOf(view, desired.get(view.name), spec, observed) ?? []);
   const ofNodes = looseNodes(observed).map((node) => ofNode(node, desired.has(machineNameOf(node)), observed));
   const ofSwarm = observed.swarm ? swarmFindings(spec.swarm, observed.swarm) : [];
-  const ofProviders = [...required(observed), ...advised(observed), ...badEngineFindings(spec, observed)];
+  const ofProviders = [...required(observed), ...refusals, ...advised(observed), ...badEngineFindings(spec, observed)];
   return [...ofMachines, ...ofNodes, ...exposed(spec, observed), ...ofProviders, ...ofSwarm].sort((left, right) =>
-    naturalCompare(left.name, right.name),
+    naturalCompare(left.subject, right.subject),
   );
 }
 
@@ -89,31 +92,21 @@ function isStaleNode(node: SwarmNode, isNamed: boolean): boolean {
 }
 
 function exposed(spec: ClusterSpec, observed: Observed): readonly Finding[] {
-  return exposuresOf(spec, machinesIn(observed), observed.walled ?? new Set(), observed).map(({ name, what }) => ({
-    kind: "exposed",
-    name,
-    what,
-    fix: closingThem(spec),
-  }));
+  return exposuresOf(spec, machinesIn(observed), observed.walled ?? new Set(), observed).map(({ name, what }) =>
+    warning("machine.exposed", name, what, closingThem(spec)),
+  );
 }
 
 function required({ requirements = [] }: Observed): readonly Finding[] {
-  return requirements.map(({ provider, problem: { message, hint, fix } }) => ({
-    kind: "requirement",
-    name: provider,
-    what: message,
-    fix: fix ? `belt up, which does this first: ${fix.title}` : hint,
-    ...(fix ? { byUp: true } : {}),
-  }));
+  return requirements.map(({ provider, problem: { message, hint, fix } }) =>
+    fix
+      ? byUp(warning("requirement.provider", provider, message), `, which does this first: ${fix.title}`)
+      : problem("requirement.provider", provider, message, hint),
+  );
 }
 
-function advised({ advice = [] }: Observed): readonly Finding[] {
-  return advice.map(({ provider, problem: { message, hint } }) => ({
-    kind: "advice",
-    name: provider,
-    what: message,
-    fix: hint,
-  }));
+function advised({ advice: remarks = [] }: Observed): readonly Finding[] {
+  return remarks.map(({ provider, problem: { message, hint } }) => advice("provider.advice", provider, message, hint));
 }
 
 function findingOf(
@@ -125,57 +118,44 @@ function findingOf(
   const { name, machine, node } = view;
   if (!machine) return undefined;
   const copied = observed.copies?.get(machine.id);
-  if (copied !== undefined)
-    return {
-      kind: "copy",
-      name,
-      what: `its engine reports node ID ${copied}, which belongs to ${holderOf(copied, observed)}: one machine is a clone of the other`,
-      fix: `belt rm ${name}`,
-    };
+  if (copied !== undefined) {
+    const message = `its engine reports node ID ${copied}, which belongs to ${holderOf(copied, observed)}: one machine is a clone of the other`;
+    return problem("machine.copy", name, message, belt("rm", name));
+  }
   const { maskedUnits } = machine.given ?? {};
   if (maskedUnits && desired && desired.role !== "bare") return unmasking(name, maskedUnits);
   const inNone = observed.nodes !== undefined && !node;
-  if (!desired && mayHoldLastState(view, observed))
-    return {
-      kind: "unnamed",
-      name,
-      what: "not in the cluster file",
-      fix: "add it to the cluster file: it may hold the only copy of the swarm's state",
-    };
+  if (!desired && mayHoldLastState(view, observed)) {
+    const message = "not in the cluster file";
+    const fix = "add it to the cluster file: it may hold the only copy of the swarm's state";
+    return warning("machine.unnamed", name, message, fix);
+  }
   if (!desired)
     return inNone
-      ? { kind: "orphan", name, what: "neither in the swarm nor in the cluster file", fix: `belt rm ${name}` }
-      : { kind: "unnamed", name, what: "not in the cluster file", fix: `belt rm ${name}, or add it to the file` };
+      ? warning("machine.orphan", name, "neither in the swarm nor in the cluster file", belt("rm", name))
+      : warning("machine.unnamed", name, "not in the cluster file", `${belt("rm", name)}, or add it to the file`);
   if (inNone && isNodeSpec(desired))
-    return {
-      kind: "orphan",
-      name,
-      what: "a machine that is not in the swarm",
-      fix: "belt up joins it to the swarm",
-      byUp: true,
-    };
+    return byUp(warning("machine.orphan", name, "a machine that is not in the swarm"), " joins it to the swarm");
   const drift = driftIn(view, desired, spec, observed);
   if (drift !== undefined) return drift;
   const kept = node && isNodeSpec(desired) ? (availabilityToSet(desired, node) ?? node.availability) : undefined;
-  if (kept !== undefined && kept !== desired.availability)
-    return {
-      kind: "held",
-      name,
-      what: `availability was set to ${kept} by hand, should be ${desired.availability}`,
-      fix: setsAvailability[desired.availability](name, node?.hostname ?? name),
-    };
+  if (kept !== undefined && kept !== desired.availability) {
+    const message = `availability was set to ${kept} by hand, should be ${desired.availability}`;
+    const fix = setsAvailability[desired.availability](name, node?.hostname ?? name);
+    return warning("node.held", name, message, fix);
+  }
   return undefined;
 }
 
 /** Its engine may still run, but would not start again. */
 function unmasking(name: string, units: readonly string[]): Finding {
   const what = `${units.join(" and ")} ${units.length === 1 ? "is" : "are"} masked: systemd cannot start its engine`;
-  const fix = quoteCommand(["belt", "ssh", name, "--", "sudo", "systemctl", "unmask", ...units]);
-  return { kind: "requirement", name, what, fix };
+  const fix = belt("ssh", name, "--", "sudo", "systemctl", "unmask", ...units);
+  return problem("requirement.masked-unit", name, what, fix);
 }
 
-const replacingFix = "belt up --allow-remove replaces it";
-const keepingFix = "belt resize keeps the machine and its data; belt up --allow-remove replaces it";
+const replacingFix = belt("up --allow-remove").explained("", " replaces it");
+const keepingFix = `${belt("resize NAME SIZE")} keeps the machine and its data; ${replacingFix}`;
 
 function driftIn(
   { name, machine, node }: MachineView,
@@ -186,7 +166,7 @@ function driftIn(
   const make = observed.wanted?.get(name);
   const made = machine && make ? driftOf(machine, make) : [];
   if (made.length > 0)
-    return { kind: "drifted", name, what: made.join("; "), fix: made.every(isOfSize) ? keepingFix : replacingFix };
+    return warning("drifted.machine", name, made.join("; "), made.every(isOfSize) ? keepingFix : replacingFix);
   if (!node || !isNodeSpec(desired)) return undefined;
   const { version } = engine;
   const runs = bareVersion(node.engineVersion);
@@ -194,11 +174,11 @@ function driftIn(
     const what = `Docker Engine is ${runs}, should be ${version}`;
     const isOlder = !isAtLeast(version, runs);
     const back = `Docker Engine cannot be downgraded: set engine.version to ${runs}, or recreate the machine`;
-    const fix = isOlder ? { fix: back } : { fix: "belt up upgrades it", byUp: true };
-    return { kind: "drifted", name, what, ...fix };
+    const drift = warning("drifted.engine", name, what, back);
+    return isOlder ? drift : byUp(drift, " upgrades it");
   }
   if (node.role === desired.role) return undefined;
-  return { kind: "drifted", name, what: `role is ${node.role}, should be ${desired.role}`, fix: "belt up", byUp: true };
+  return byUp(warning("drifted.role", name, `role is ${node.role}, should be ${desired.role}`));
 }
 
 function holderOf(nodeId: string, { machines }: Observed): string {
@@ -208,26 +188,24 @@ function holderOf(nodeId: string, { machines }: Observed): string {
 function ofNode(node: SwarmNode, isNamed: boolean, observed: Observed): Finding {
   const { id, status } = node;
   const name = nodeName(node, observed);
-  if (!isStaleNode(node, isNamed))
-    return {
-      kind: "stranger",
-      name,
-      what: `a swarm node that beltkit did not create (${status})`,
-      fix: `keep it, or remove it: belt docker node rm ${id}`,
-    };
-  if (isDead(node, observed))
-    return { kind: "ghost", name, what: whyStale(node, observed), fix: "belt up removes the node", byUp: true };
-  return {
-    kind: "ghost",
-    name,
-    what: `a node that is ${status}, but the provider has no machine for it`,
-    fix: `if the machine was just deleted, belt up waits until the node is down; otherwise: belt docker node inspect ${id}`,
-  };
+  if (!isStaleNode(node, isNamed)) {
+    const message = `a swarm node that beltkit did not create (${status})`;
+    return warning("node.stranger", name, message, `keep it, or remove it: ${belt("docker node rm", id)}`);
+  }
+  if (isDead(node, observed)) return byUp(warning("node.ghost", name, whyStale(node, observed)), " removes the node");
+  const message = `a node that is ${status}, but the provider has no machine for it`;
+  const fix = `if the machine was just deleted, belt up waits until the node is down; otherwise: ${belt("docker node inspect", id)}`;
+  return warning("node.ghost", name, message, fix);
 }
 
 /** The command that sets a node's availability. */
-const setsAvailability: Readonly<Record<NodeSpec["availability"], (name: string, hostname: string) => string>> = {
-  active: (name) => `belt swarm activate ${name}`,
-  drain: (name) => `belt swarm drain ${name}`,
-  pause: (_, hostname) => quoteCommand(["belt", "docker", "node", "update", "--availability", "pause", hostname]),
+const setsAvailability: Readonly<Record<NodeSpec["availability"], (name: string, hostname: string) => Command>> = {
+  active: (name) => belt("swarm activate", name),
+  drain: (name) => belt("swarm drain", name),
+  pause: (_, hostname) => belt("docker node update --availability pause", hostname),
 };
+
+/** A mismatch that `up` removes by itself; `how` follows the command. */
+function byUp(found: Finding, how = ""): Finding {
+  return { ...found, fix: belt("up").explained("", how), byUp: true };
+}

@@ -1,10 +1,11 @@
 import type { ClusterSpec, EngineSpec } from "../../config/types.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { BeltError } from "../../util/errors.ts";
+import { advice, belt, type Command, type Finding, type Fix } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import type { Observed } from "../observe/observed.ts";
 import { isAtLeast, majorOf, upstreamOf } from "./engine-versions.ts";
-import type { Change, ChangeAction, Finding } from "./planned.ts";
+import type { Change, ChangeAction } from "./planned.ts";
 
 /** A fault of some releases of Docker Engine. */
 export interface EngineFault {
@@ -189,16 +190,16 @@ export function mayUseDocker({ install }: EngineSpec): boolean {
 }
 
 /** The command that takes a cluster from a running version with this fault to one without it. */
-export function wayOut(engine: EngineSpec, { kind, better }: Pick<EngineFault, "kind" | "better">): string {
+export function wayOut(engine: EngineSpec, { kind, better }: Pick<EngineFault, "kind" | "better">): Command {
   const settings = [
     ...(mayUseDocker(engine) ? [] : ["engine.install=auto"]),
     ...(engine.version === undefined ? [] : [`engine.version=${better}`]),
   ];
-  const to = kind === "inherited" ? ` --to-version ${better}` : ""; // unasked, belt would stay with the distribution's package
-  return [
-    ...(settings.length > 0 ? [`belt cluster update ${settings.join(" ")}`] : []),
-    ...(engine.version === undefined ? [`belt upgrade engine${to}`] : []),
-  ].join(" && ");
+  const update = belt("cluster update", ...settings);
+  if (engine.version !== undefined) return update;
+  // Unasked, belt would stay with the distribution's package.
+  const upgrade = kind === "inherited" ? belt("upgrade engine --to-version", better) : belt("upgrade engine");
+  return settings.length > 0 ? update.and(upgrade) : upgrade;
 }
 
 const isGrave = ({ kind }: EngineFault): boolean => kind === "refused" || kind === "snapshots";
@@ -227,19 +228,15 @@ export function soundEnginesText({ machines }: Pick<Observed, "machines">): stri
 /** The grave faults of the version that the file pins, or else of those that run. */
 export function badEngineFindings({ engine }: Pick<ClusterSpec, "engine">, observed: Observed): readonly Finding[] {
   const { version: pin } = engine;
-  const advice = (name: string, version: string, { what }: EngineFault, fix: string): Finding => ({
-    kind: "advice",
-    name,
-    what: `Docker Engine ${version}: ${what}`,
-    fix,
-  });
+  const faulty = (name: string, version: string, { what }: EngineFault, fix: Fix): Finding =>
+    advice("engines.known-fault", name, `Docker Engine ${version}: ${what}`, fix);
   if (pin !== undefined)
     return faultsOf(pin)
       .filter(isGrave)
-      .map((fault) => advice("docker", pin, fault, `set engine.version to ${fault.better}`));
+      .map((fault) => faulty("docker", pin, fault, `set engine.version to ${fault.better}`));
   return runningFaults(engine, observed)
     .filter(({ fault }) => isGrave(fault))
-    .flatMap(({ fault, version, names, fix }) => names.map((name) => advice(name, version, fault, fix)));
+    .flatMap(({ fault, version, names, fix }) => names.map((name) => faulty(name, version, fault, fix)));
 }
 
 /** The grave faults of the engines that run, or `all` of them, as text and with the way out. */

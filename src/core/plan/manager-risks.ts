@@ -2,9 +2,9 @@ import type { ClusterSpec } from "../../config/types.ts";
 import type { Machine } from "../../providers/machine.ts";
 import type { SizeNames } from "../../providers/size-names.ts";
 import { isMember } from "../../swarm/members.ts";
+import { type Finding, warning } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import type { Observed } from "../observe/observed.ts";
-import type { Finding } from "./planned.ts";
 
 /** What is wrong with an even number of managers, as text. */
 function evenRisk(count: number): readonly string[] {
@@ -39,7 +39,7 @@ export function sizeFindings(
     const small = some.filter(({ size }) => names && names.cpusOf(size) < cpus).map(({ name }) => name);
     if (!names || small.length === 0) return [];
     const what = `managers of a swarm with ${nodes} nodes should have ${cpus} CPUs, but the size of ${compressNames(small)} has fewer`;
-    return [{ kind: "warning", name: "managers", what, fix: `choose the size ${names.sizeWith(cpus)}` }];
+    return [warning("managers.too-small", "managers", what, `choose the size ${names.sizeWith(cpus)}`)];
   });
 }
 

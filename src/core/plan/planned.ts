@@ -1,72 +1,10 @@
 import type { Role } from "../../config/types.ts";
 import type { ResourceChange, ResourceKind, ResourceRisk } from "../../providers/resources/resource.ts";
-import type { ErrorCode } from "../../util/errors.ts";
+import type { BeltError, ErrorCode } from "../../util/errors.ts";
+import type { FindingReport } from "../../util/finding.ts";
 
-/**
- * Something that was found, by a plan or by a check.
- *
- * A ghost is a node without a machine, an orphan a cluster machine that is not in the swarm, a stranger a node that does not
- * belong to the cluster, a copy a machine that runs the state of another machine's node. A drifted machine does not match the
- * file, a held one was paused or drained by hand, an unnamed one is not in the file, an exposed one has unprotected ports. A
- * requirement is something that a provider or a host lacks or would refuse: `up` stops there unless it can fix it itself. Advice stops
- * nothing.
- *
- * A check of a host finds each thing `ok`, a `warning`, a `problem`, or `unknown` if it was not tried yet or cannot be seen from
- * here. It is `advice` if it is missing only for local machines, and no cluster has any.
- */
-export interface Finding {
-  readonly kind:
-    | "ghost"
-    | "orphan"
-    | "stranger"
-    | "copy"
-    | "drifted"
-    | "held"
-    | "unnamed"
-    | "exposed"
-    | "requirement"
-    | "advice"
-    | "namesake"
-    | "ok"
-    | "warning"
-    | "problem"
-    | "unknown";
-  /**
-   * The machine's name, the node's host name, or `swarm`; the provider's for its requirement, advice and a namesake; what was checked for
-   * a check.
-   */
-  readonly name: string;
-  readonly what: string;
-  /** The machines that a check of a cluster found it on. */
-  readonly machines?: readonly string[];
-  /** One way to fix it, or the next step; absent if there is nothing to do. */
-  readonly fix?: string;
-  /** Whether `belt up` does that by itself. */
-  readonly byUp?: boolean;
-  /** Whether only a person can mend it: `fix` is advice then, and no command. */
-  readonly byHand?: true;
-  /** For a finding of the diagnosis: the first rung that failed. */
-  readonly rung?: Rung;
-  /** What the diagnosis measured there, with the words of other programs. */
-  readonly measured?: string;
-  /** The cause, if the diagnosis has checked one. */
-  readonly cause?: string;
-}
-
-/** What must work for a machine to serve, from the bottom up. Each rung needs those before it. */
-export type Rung =
-  | "provider"
-  | "address"
-  | "port"
-  | "host-key"
-  | "login"
-  | "sudo"
-  | "engine"
-  | "membership"
-  | "quorum"
-  | "paths"
-  | "container"
-  | "network";
+/** Something that a plan or a check has found. */
+export type Finding = FindingReport;
 
 /** The guard's verdict on a change to managers, with a reason for each of them. `ask` leaves the decision to the user. */
 export interface GuardReport {
@@ -157,6 +95,11 @@ export interface Blocker {
   readonly code: ErrorCode;
   readonly message: string;
   readonly hint?: string;
+}
+
+/** The public form of a refusal that has not happened yet. */
+export function blockerOf({ code, message, hint }: BeltError): Blocker {
+  return { code, message, ...(hint !== undefined && { hint }) };
 }
 
 /** A change that removes something, for good or temporarily, and the ID of its machine; for `demote`, of its node; for `configure`, of a resource. */

@@ -1,6 +1,7 @@
 import type { SwarmSpec } from "../../config/types.ts";
 import type { LiveChange, LiveSettings, SwarmSettings } from "../../swarm/engine.ts";
-import type { Change, Finding } from "./planned.ts";
+import { type Finding, warning } from "../../util/finding.ts";
+import type { Change } from "./planned.ts";
 
 /** The settings that the file can change in a running swarm, each with a value as text. */
 const live = {
@@ -47,35 +48,23 @@ export function swarmFindings(spec: SwarmSpec, actual: SwarmSettings): readonly 
   const { dataPathPort, addressPools, subnetSize, externalCas } = actual;
   const pools = `${addressPools.join(", ")} in subnets of /${subnetSize}`;
   const desired = spec.addressPools.map(({ base }) => base);
-  const finding = (kind: "drifted" | "warning") => (what: string, fix: string) => ({ kind, name: "swarm", what, fix });
-  const [drifted, warning] = [finding("drifted"), finding("warning")];
   const hasOtherPools =
     desired.length > 0 &&
     (desired.toSorted().join() !== addressPools.toSorted().join() || spec.addressPools[0]?.size !== subnetSize);
-  return [
-    ...(spec.dataPathPort === undefined || spec.dataPathPort === dataPathPort
-      ? []
-      : [
-          drifted(
-            `overlay traffic uses port ${dataPathPort}, not ${spec.dataPathPort}: the port of an existing swarm cannot be changed`,
-            `set swarm.dataPathPort to ${dataPathPort}`,
-          ),
-        ]),
-    ...(hasOtherPools
-      ? [
-          drifted(
-            `the swarm's address pools are ${pools}, not those of the cluster file: the pools of an existing swarm cannot be changed`,
-            "set swarm.addressPools to the swarm's actual pools",
-          ),
-        ]
-      : []),
-    ...(externalCas.length > 0
-      ? [
-          warning(
-            `an external certificate authority (${externalCas.join(", ")}) signs the certificates of its nodes`,
-            "before nodes join, make sure that the managers reach it",
-          ),
-        ]
-      : []),
-  ];
+  const findings: Finding[] = [];
+  if (spec.dataPathPort !== undefined && spec.dataPathPort !== dataPathPort) {
+    const message = `overlay traffic uses port ${dataPathPort}, not ${spec.dataPathPort}: the port of an existing swarm cannot be changed`;
+    findings.push(warning("drifted.data-path-port", "swarm", message, `set swarm.dataPathPort to ${dataPathPort}`));
+  }
+  if (hasOtherPools) {
+    const message = `the swarm's address pools are ${pools}, not those of the cluster file: the pools of an existing swarm cannot be changed`;
+    const fix = "set swarm.addressPools to the swarm's actual pools";
+    findings.push(warning("drifted.address-pools", "swarm", message, fix));
+  }
+  if (externalCas.length > 0) {
+    const message = `an external certificate authority (${externalCas.join(", ")}) signs the certificates of its nodes`;
+    const fix = "before nodes join, make sure that the managers reach it";
+    findings.push(warning("swarm.external-ca", "swarm", message, fix));
+  }
+  return findings;
 }

@@ -2,7 +2,8 @@ import { placeProblems } from "../../config/read/parse-spec.ts";
 import { formatProblem } from "../../config/read/problems.ts";
 import { formatPath } from "../../config/read/tree.ts";
 import type { ResourceProblem } from "../../providers/resources/resource.ts";
-import { BeltError } from "../../util/errors.ts";
+import type { BeltError } from "../../util/errors.ts";
+import { refusal } from "../../util/finding.ts";
 import type { ClusterContext } from "../context.ts";
 import { readSpecText } from "../load-spec.ts";
 import { paramsOf } from "../variables.ts";
@@ -20,7 +21,7 @@ export async function problemsInFile(
     ? placeProblems({ ...read, ...paramsOf(given, deps.env) }, problems).map(formatProblem)
     : problems.map(({ key, message }) => `${formatPath(key)}: ${message}`);
   const count = problems.length === 1 ? "one problem" : `${problems.length} problems`;
-  return new BeltError("spec.invalid", `${read?.file ?? "the cluster file"} has ${count}\n${lines.join("\n")}`, {
-    hint: [...new Set(problems.map(({ hint }) => hint))].join("\n"),
-  });
+  const title = `${read?.file ?? "the cluster file"} has ${count}\n`;
+  const placed = lines.map((message) => ({ message }));
+  return refusal("spec.invalid", placed, { title, separator: "\n", after: problems.map(({ hint }) => hint) });
 }

@@ -3,10 +3,9 @@ import { journalVersion } from "../../state/journal/records.ts";
 import type { Engine, ManagerApi } from "../../swarm/engine.ts";
 import { digest } from "../../util/digest.ts";
 import { isBeltError } from "../../util/errors.ts";
-import { quoteCommand } from "../../util/process/shell.ts";
+import { belt, type Finding, warning } from "../../util/finding.ts";
 import { installedAs } from "../hosts/watcher-files.ts";
 import { readSpecText } from "../load-spec.ts";
-import type { Finding } from "../plan/planned.ts";
 import { abilityOf, livingWatchers, readRecord, type SharedRecord } from "./record.ts";
 import { readRevision, type Sharing } from "./revision.ts";
 
@@ -33,12 +32,6 @@ export function watcherIdOf({ deps, folder }: Pick<Sharing, "deps" | "folder">):
   return digest([deps.hostname, folder.path]);
 }
 
-/** Why a watcher heals nothing, and the command that renews it. */
-export interface Stall {
-  readonly what: string;
-  readonly fix: string;
-}
-
 /**
  * The watchers that cannot heal, by their ids.
  *
@@ -49,8 +42,8 @@ export async function stalledWatchers(
   { manager, record }: { readonly manager: Pick<Engine, "configs">; readonly record: SharedRecord },
   when: "now" | "after-up",
   signal: AbortSignal,
-): Promise<ReadonlyMap<string, Stall>> {
-  const stalls = new Map<string, Stall>();
+): Promise<ReadonlyMap<string, Finding>> {
+  const stalls = new Map<string, Finding>();
   const isMigrated = when === "after-up" || !context.journal.isOldFormat;
   const keysOfFile = async (keys: readonly string[]): Promise<readonly string[]> => {
     if (keys.length === 0) return [];
@@ -79,15 +72,9 @@ export async function stalledWatchers(
     if (!why) continue;
     const machine = context.spec.watch?.machines?.find((name) => installedAs(name) === who);
     const what = `the watcher run by ${who} ${when === "now" ? "has stopped healing" : "will heal nothing after belt up"}: ${why}`;
-    stalls.set(
-      id,
-      machine === undefined
-        ? {
-            what: `${what}. It needs a restart in its folder, with ${unreadable.length > 0 ? "this version of belt" : "that corrected"}`,
-            fix: "belt watch",
-          }
-        : { what, fix: quoteCommand(["belt", "watch", "install", machine]) },
-    );
+    const restart = `${what}. It needs a restart in its folder, with ${unreadable.length > 0 ? "this version of belt" : "that corrected"}`;
+    const [message, fix] = machine === undefined ? [restart, belt("watch")] : [what, belt("watch install", machine)];
+    stalls.set(id, warning("watcher.stalled", "watcher", message, fix));
   }
   return stalls;
 }
@@ -104,7 +91,5 @@ export async function outdatedWatchers(
   const stalls = record && (await stalledWatchers(context, { manager, record }, "after-up", signal));
   if (!record || !stalls?.size) return [];
   const { nowMs = context.deps.clock.now() } = await manager.info(signal);
-  return livingWatchers(record, nowMs)
-    .flatMap((id) => stalls.get(id) ?? [])
-    .map((stall) => ({ kind: "warning", name: "watcher", ...stall }));
+  return livingWatchers(record, nowMs).flatMap((id) => stalls.get(id) ?? []);
 }

@@ -19,6 +19,7 @@ import type { Machine } from "../../providers/provider.ts";
 import { noteReached } from "../../state/attach-machine.ts";
 import type { ExpectedNode } from "../../swarm/join/verify.ts";
 import { Mutex, mapBounded } from "../../util/async/concurrency.ts";
+import { findingLine } from "../../util/finding.ts";
 import { letOperatorsIn } from "../access/authorized-keys.ts";
 import { LateImages } from "../images/late-images.ts";
 import { EarlierNodes } from "../membership/earlier-nodes.ts";
@@ -323,6 +324,6 @@ async function bootstrap(
       return { effect: "unchanged", detail: "all services run as before" };
     });
   const copy = copies.note(machine.name, facts.machineId);
-  if (copy) emit(context, { event: "note", machine: machine.name, message: `${copy.what}; ${copy.fix}` });
+  if (copy) emit(context, { event: "note", machine: machine.name, message: findingLine(copy) });
   return facts;
 }

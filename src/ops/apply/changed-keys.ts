@@ -1,8 +1,7 @@
 import type { ClusterContext } from "../../core/context.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
-import type { Finding } from "../../core/plan/planned.ts";
 import { isKeyItself } from "../../ssh/keys.ts";
-import { quoteCommand } from "../../util/process/shell.ts";
+import { belt, type Finding, warning } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 
 /**
@@ -19,13 +18,21 @@ export function changedKeys(
   const [then, now] = [new Set(before.map(String)), new Set(spec.ssh.authorizedKeys)];
   const names = compressNames(machines);
   const shown = (entry: string): string => (isKeyItself(entry) ? `the key …${entry.trim().slice(-20)}` : entry);
-  const added = [...now.difference(then)].map((entry) => ({
-    what: `only new machines get ${shown(entry)} of ssh.authorizedKeys, not ${names}`,
-    fix: quoteCommand(["belt", "access", "add", "NAME", "--key", isKeyItself(entry) ? "FILE" : entry]),
-  }));
-  const removed = [...then.difference(now)].map((entry) => ({
-    what: `${shown(entry)} is no longer in ssh.authorizedKeys, but machines that were created with it still accept it`,
-    fix: `By hand: delete its line from ~/.ssh/authorized_keys on ${names}`,
-  }));
-  return [...added, ...removed].map((one) => ({ ...one, kind: "warning", name: "ssh", machines }));
+  const added = [...now.difference(then)].map((entry) =>
+    warning(
+      "ssh.key-added",
+      "ssh",
+      `only new machines get ${shown(entry)} of ssh.authorizedKeys, not ${names}`,
+      `${belt("access add NAME --key", isKeyItself(entry) ? "FILE" : entry)}`,
+    ),
+  );
+  const removed = [...then.difference(now)].map((entry) =>
+    warning(
+      "ssh.key-removed",
+      "ssh",
+      `${shown(entry)} is no longer in ssh.authorizedKeys, but machines that were created with it still accept it`,
+      `By hand: delete its line from ~/.ssh/authorized_keys on ${names}`,
+    ),
+  );
+  return [...added, ...removed].map((one) => ({ ...one, machines }));
 }

@@ -2,8 +2,8 @@ import { emit, type LiveCluster } from "../../core/context.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { RunResults } from "../../core/run/results.ts";
+import { findingLine } from "../../util/finding.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
-import { findingLine } from "../doctor/ladder/fault.ts";
 
 /** The failures that a rung of the ladder may explain. */
 const explicable = /^(ssh\.|engine\.unreachable|swarm\.|timeout)/;

@@ -9,19 +9,19 @@ import { imagesFor } from "../../core/machines/kept-image.ts";
 import { namesakes } from "../../core/machines/name-conflicts.ts";
 import { amount, priceOf, resourcePrices } from "../../core/machines/price.ts";
 import { adviceOn, requirementsOf } from "../../core/machines/provider-check.ts";
-import { machinesIn, type Observed, type Requirement } from "../../core/observe/observed.ts";
+import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { clusterEngineOf } from "../../core/plan/engine-choice.ts";
 import { findingsOf } from "../../core/plan/findings.ts";
 import { riskOfChange } from "../../core/plan/manager-risks.ts";
 import { missing } from "../../core/plan/plan.ts";
-import type { Blocker, Finding, Plan } from "../../core/plan/planned.ts";
+import type { Blocker, Plan } from "../../core/plan/planned.ts";
 import { disruptionsIn, namesWith, type Proposal, propose, type Selection } from "../../core/plan/proposal.ts";
 import { swarmHealth } from "../../core/plan/swarm-health.ts";
 import type { Approval } from "../../core/run/approval.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { isMember } from "../../swarm/members.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
-import { quoteCommand } from "../../util/process/shell.ts";
+import { advice, belt, type Finding, type FindingReport, problem, reportOf, warning } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
 import { overlayWarnings } from "../membership/engine-guard.ts";
@@ -82,28 +82,28 @@ export async function planFor(
     blockersOf({ ...proposal, context, approval, namesakes: alike }, signal),
     planEngines(context, observed, signal),
   ]);
-  const required = [...requirements, ...blockers.flatMap((blocker) => asRequirement(spec, blocker))];
+  const refusals = blockers.flatMap((blocker) => asRequirement(spec, blocker));
+  const others = [
+    ...alike,
+    ...resources.unseenResources.map((what) => warning("resources.unknown", "resources", what)),
+    ...resources.resourceWarnings.map((what) => warning("resources.caveat", "resources", what)),
+    ...(await unpriced(context, proposal, signal)),
+    ...(await unpublished(context, seen, signal)),
+    ...evenManagers(context, seen),
+    ...changedKeys(context, seen),
+    ...(await unreserved(context, seen, signal)),
+    ...(await strandedAhead(context, proposal, signal)),
+    ...(await supersedes(context, seen, signal)),
+  ];
   const plan = {
     changes: proposal.changes,
     ...(only && { only }),
     ...(blockers.length > 0 && { blockers }),
     ...(engine && { engine }),
     findings: [
-      ...withFaults(findingsOf(spec, { ...observed, requirements: required }), faults),
-      ...warnings,
-      ...engines.problems,
+      ...withFaults([...findingsOf(spec, observed, refusals), ...warnings, ...engines.problems], faults),
       ...(hosts?.findings ?? []),
-      ...alike,
-      ...[...resources.unseenResources, ...resources.resourceWarnings].map(
-        (what): Finding => ({ kind: "warning", name: "resources", what }),
-      ),
-      ...(await unpriced(context, proposal, signal)),
-      ...(await unpublished(context, seen, signal)),
-      ...evenManagers(context, seen),
-      ...changedKeys(context, seen),
-      ...(await unreserved(context, seen, signal)),
-      ...(await strandedAhead(context, proposal, signal)),
-      ...(await supersedes(context, seen, signal)),
+      ...others.map(reportOf),
     ],
     prices,
     ...(images.length > 0 && { images }),
@@ -116,13 +116,14 @@ export async function planFor(
 }
 
 /** The diagnosis says why a machine is an orphan, so one finding has its kind and the fault's words. */
-function withFaults(findings: readonly Finding[], faults: readonly Finding[]): readonly Finding[] {
+function withFaults(findings: readonly Finding[], faults: readonly Finding[]): readonly FindingReport[] {
   const orphans = findings.filter(
-    ({ kind, name, byUp }) => kind === "orphan" && byUp && faults.some((one) => one.name === name),
+    ({ code, subject, byUp }) => code === "machine.orphan" && byUp && faults.some((one) => one.subject === subject),
   );
+  const isOrphan = ({ name }: FindingReport): boolean => orphans.some(({ subject }) => subject === name);
   return [
-    ...faults.map((one): Finding => (orphans.some(({ name }) => name === one.name) ? { ...one, kind: "orphan" } : one)),
-    ...findings.filter((one) => !orphans.includes(one)),
+    ...faults.map(reportOf).map((one): FindingReport => (isOrphan(one) ? { ...one, kind: "orphan" } : one)),
+    ...findings.filter((one) => !orphans.includes(one)).map(reportOf),
   ];
 }
 
@@ -138,10 +139,10 @@ export async function blockersIn(
 }
 
 /** Refusals that come from the state of the swarm or of the provider's account are findings as well. */
-function asRequirement(spec: ClusterSpec, { code, message, hint = "" }: Blocker): readonly Requirement[] {
-  if (code === "guard.unseen") return [{ provider: spec.provider, problem: { message, hint } }];
+function asRequirement(spec: ClusterSpec, { code, message, hint = "" }: Blocker): readonly Finding[] {
+  if (code === "guard.unseen") return [problem("requirement.unseen-machines", spec.provider, message, hint)];
   const isOfSwarm = code === "spec.invalid" || code === "host.unfit" || code === "guard.quorum";
-  return isOfSwarm ? [{ provider: "swarm", problem: { message, hint } }] : [];
+  return isOfSwarm ? [problem("requirement.swarm", "swarm", message, hint)] : [];
 }
 
 /** The engine for new machines, and what an upgrade to the pinned version would cut. */
@@ -153,7 +154,7 @@ async function planEngines(context: ClusterContext, observed: Observed, signal: 
   const cuts = await overlayWarnings(context, observed, new Map(outdated.map(([name]) => [name, pin ?? ""])), signal);
   return {
     engine: install === "never" ? undefined : { install, ...(version !== undefined && { version }) },
-    warnings: cuts.map((what): Finding => ({ kind: "warning", name: "docker", what })),
+    warnings: cuts.map((what): Finding => warning("engines.upgrade-cuts-overlays", "docker", what)),
   };
 }
 
@@ -185,11 +186,13 @@ async function unpriced(
   if (created.length === 0 || (await context.fleet.open(provider)).provider.prices) return [];
   return (await resourcePrices(context, provider, signal))
     .filter(({ name }) => created.includes(name))
-    .map(({ name, hourly, currency }) => ({
-      kind: "advice",
-      name: provider,
-      what: `the ${name} is billed by the hour, ${hourly === undefined ? "at a price that the provider does not report" : `at ${amount(hourly)} ${currency}`}`,
-    }));
+    .map(({ name, hourly, currency }) =>
+      advice(
+        "resources.billed",
+        provider,
+        `the ${name} is billed by the hour, ${hourly === undefined ? "at a price that the provider does not report" : `at ${amount(hourly)} ${currency}`}`,
+      ),
+    );
 }
 
 async function unpublished(
@@ -215,7 +218,9 @@ async function unreserved(
   );
   if (names.length === 0) return [];
   const what = `these services reserve no CPU or memory, so the watcher never adds machines for them: ${names.join(", ")}`;
-  return [{ kind: "advice", name: "watch", what, fix: "belt docker service update --reserve-memory 256m SERVICE" }];
+  return [
+    advice("watcher.no-reservations", "watch", what, `${belt("docker service update --reserve-memory 256m SERVICE")}`),
+  ];
 }
 
 /** Warns if the watchers follow a file of somebody else, which this one is not based on; or an earlier one; or cannot read this one. */
@@ -235,21 +240,14 @@ async function supersedes(
     isUnpublished(context, engine, signal),
     outdatedWatchers(context, engine, signal),
   ]);
+  const unapplied = "this version of the cluster file has not been applied, so watchers do not follow it yet";
   if (isNew && !other && !withheld)
-    return [
-      ...outdated,
-      {
-        kind: "advice",
-        name: "watch",
-        what: "this version of the cluster file has not been applied, so watchers do not follow it yet",
-        fix: "belt up",
-      },
-    ];
+    return [...outdated, advice("watcher.file-not-applied", "watch", unapplied, belt("up"))];
   const ofOther =
     other &&
     `${other.by} applied a different cluster file at ${other.at}, and your cluster file is not based on that version`;
   const behind = [withheld, ofOther].flatMap((what): Finding[] =>
-    what ? [{ kind: "warning", name: "watch", what, fix: "belt up" }] : [],
+    what ? [warning("watcher.other-file", "watch", what, belt("up"))] : [],
   );
   return [...outdated, ...behind];
 }
@@ -282,13 +280,13 @@ async function strandedAhead(
       (node) => isOpen(node) && !getsData(machineNameOf(node)) && constraints.every((one) => fits(one, node)),
     );
     const what = `${name} may start on ${compressNames(fitting.map(machineNameOf))} with empty volumes: ${strandedText(stranded)}`;
-    const fix = quoteCommand(["belt", "docker", "service", "scale", "--detach", `${name}=${stranded.placed.length}`]);
-    return fitting.length > 0 ? [{ kind: "warning", name: "data", what, fix }] : [];
+    const fix = belt("docker service scale --detach", `${name}=${stranded.placed.length}`);
+    return fitting.length > 0 ? [warning("data.stranded", "data", what, fix)] : [];
   });
 }
 
 /** Warns of an even number of managers if the file is about to lead to it. */
 function evenManagers({ spec }: Pick<ClusterContext, "spec">, { machines, nodes }: Observed): readonly Finding[] {
   const now = nodes?.filter(isMember) ?? machines.filter(({ role, machine }) => role === "manager" && machine);
-  return riskOfChange(now.length, spec).map((what) => ({ kind: "warning", name: "managers", what }));
+  return riskOfChange(now.length, spec).map((what) => warning("managers.even", "managers", what));
 }

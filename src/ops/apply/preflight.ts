@@ -16,7 +16,8 @@ import { refuseUnseen } from "../../core/plan/missing-machines.ts";
 import { strandedManagers } from "../../core/plan/moved-managers.ts";
 import { isPresent, type PresentView } from "../../core/plan/pick.ts";
 import { deletions, destructive, newManagers } from "../../core/plan/plan.ts";
-import type { Blocker, Finding } from "../../core/plan/planned.ts";
+import type { Blocker } from "../../core/plan/planned.ts";
+import { blockerOf } from "../../core/plan/planned.ts";
 import { disruptionsIn, namesWith, type Proposal } from "../../core/plan/proposal.ts";
 import { renamedHost } from "../../core/plan/renamed-hosts.ts";
 import type { Approval } from "../../core/run/approval.ts";
@@ -25,6 +26,7 @@ import { mostKeptConnections } from "../../ssh/connection-pool.ts";
 import { authorityFile, requireAuthority } from "../../state/keys/keys.ts";
 import { isAlive, isMember } from "../../swarm/members.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
+import { type Finding, findingLine } from "../../util/finding.ts";
 import { readTextIfThere } from "../../util/fs/files.ts";
 import { mostOpenFiles } from "../../util/process/liveness.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -93,8 +95,7 @@ export async function blockersOf(subject: Subject, signal: AbortSignal): Promise
   return results.flatMap((result) => {
     if (result.status === "fulfilled") return [];
     if (!isBeltError(result.reason)) throw result.reason;
-    const { code, message, hint } = result.reason;
-    return [{ code, message, ...(hint !== undefined && { hint }) }];
+    return [blockerOf(result.reason)];
   });
 }
 
@@ -169,7 +170,9 @@ function removalIsAllowed({ changes, approval }: Subject): void {
     ...deleted.map(({ reason, risk }) => (risk === "address-loss" ? `${reason}, which loses its address` : reason)),
   ];
   const keeps = first && replaced.every(({ reason }) => reason.split("; ").every(isOfSize));
-  const other = keeps ? "belt resize changes their size, and keeps their data" : "belt plan shows all changes";
+  const other = keeps
+    ? "belt resize RANGE SIZE changes their size, and keeps their data"
+    : "belt plan shows all changes";
   throw new BeltError("guard.removal", `this would ${parts.join(", and ")}; nothing was changed`, {
     hint: `Confirm with --allow-remove, or change the cluster file to match what exists. ${other}.`,
   });
@@ -230,8 +233,8 @@ const ownFiles = 100;
 
 /** Warns if the swarm outgrows its ingress network or its managers. Never refuses. */
 async function warnOfScale(subject: Subject): Promise<void> {
-  for (const { name, what, fix } of await scaleFindings(subject))
-    emit(subject.context, { event: "note", message: `${name}: ${what}; ${fix}` });
+  for (const found of await scaleFindings(subject))
+    emit(subject.context, { event: "note", message: `${found.subject}: ${findingLine(found)}` });
 }
 
 async function scaleFindings({

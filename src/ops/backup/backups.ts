@@ -60,8 +60,10 @@ export function backupsOn(context: ClusterContext): Backups {
     source: async (signal) => (await load()).backupSource(context, signal),
     take: async (options, signal) => (await load()).takeBackup(context, options, signal),
     prove: async (backup, signal) => (await import("./prove-backup.ts")).proveBackup(context, backup, signal),
-    damagedManagers: async ({ machines }, signal) =>
-      (await import("../../core/observe/manager-state.ts")).damagedFollowers(context, machines, signal),
+    damagedManagers: async ({ machines }, signal) => {
+      const { damagedFollowers, damageOf } = await import("../../core/observe/manager-state.ts");
+      return (await damagedFollowers(context, machines, signal)).map(damageOf);
+    },
     strayManagers: async (observed, signal) =>
       context.journal.state.rebuilt
         ? (await import("../membership/mark-rebuilt.ts")).strayManagers(context, observed, signal)

@@ -43,5 +43,5 @@ export async function reportKeys(
     );
   if (Object.keys(history).length === 0) return;
   const [swarm, unlockKey] = await Promise.all([manager.swarm.inspect(signal), manager.swarm.unlockKey(signal)]);
-  for (const { what, fix } of broughtBack(history, swarm, unlockKey)) tell(`${what}; replace them again: ${fix}`);
+  for (const { message, fix } of broughtBack(history, swarm, unlockKey)) tell(`${message}; replace them again: ${fix}`);
 }

@@ -1,7 +1,7 @@
 import { type ClusterContext, reach } from "../../core/context.ts";
 import { loadState } from "../../core/hosts/load-state.ts";
 import { readSwarmState, usualRoot } from "../../core/hosts/swarm-state.ts";
-import { compareState, type Damage, damageError, flushLogs } from "../../core/observe/manager-state.ts";
+import { compareState, type Damage, damageOf, flushLogs } from "../../core/observe/manager-state.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { enforce, judgeNode } from "../../core/plan/guards.ts";
@@ -12,6 +12,7 @@ import { newIdentity, seal, sealFor } from "../../state/seal.ts";
 import { countsOf } from "../../swarm/inventory.ts";
 import { isAlive, isMember } from "../../swarm/members.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
+import { belt, type Finding, problem, refusal } from "../../util/finding.ts";
 import type { Secret } from "../../util/secret.ts";
 import { bundleOf, noteLacks } from "../access/export-cluster.ts";
 import { credentialsOf } from "./credentials.ts";
@@ -115,22 +116,24 @@ async function firstProvenCopy(
   { acceptPause, skipProof = false }: BackupOptions,
   signal: AbortSignal,
 ): Promise<Copy & Pick<TakenBackup, "skipped">> {
-  const skipped: Damage[] = [];
+  const skipped: Finding[] = [];
   const errors: unknown[] = [];
   for (const { view, report } of sources) {
     enforce(report, acceptPause);
     try {
       const copy = await copySwarm(context, view, skipProof, signal);
-      if ("swarm" in copy) return { ...copy, skipped };
+      if ("swarm" in copy) return { ...copy, skipped: skipped.map(damageOf) };
       skipped.push(copy);
     } catch (error) {
       if (signal.aborted || !isBeltError(error)) throw error;
       errors.push(error);
       const what = `${view.name} could not be backed up (${error.message})`;
-      skipped.push({ name: view.name, what, fix: error.hint ?? "See what is wrong: belt status" });
+      skipped.push(problem(error.code, view.name, what, error.hint ?? belt("status").explained("See what is wrong: ")));
     }
   }
-  throw errors.length === skipped.length ? errors[0] : damageError("no backup was made", skipped);
+  throw errors.length === skipped.length
+    ? errors[0]
+    : refusal("swarm.damaged", skipped, { title: "no backup was made: " });
 }
 
 async function copySwarm(
@@ -138,7 +141,7 @@ async function copySwarm(
   { machine, node }: PresentView,
   skipProof: boolean,
   signal: AbortSignal,
-): Promise<Copy | Damage> {
+): Promise<Copy | Finding> {
   const { clock } = context.deps;
   const { connection, engine } = await reach(context, machine, signal);
   const { rootFolder = usualRoot, version, swarm } = await engine.info(signal);

@@ -6,10 +6,10 @@ import type { Machine } from "../../providers/provider.ts";
 import type { Balancer, Target } from "../../providers/resources/balancer.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { messageOf } from "../../util/errors.ts";
+import { belt, type Finding, finding, problem, unknown, warning } from "../../util/finding.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
-import type { Condition } from "./condition.ts";
 
 /** Where clients reach a balancer. */
 export interface BalancerAddress {
@@ -102,31 +102,30 @@ function addressOf({ addresses, hostname }: Balancer): BalancerAddress {
 }
 
 /** What is wrong with a balancer. A check without a result is no fault: some clouds report none. Pure. */
-export function balancerConditions(
+export function balancerFindings(
   { spec }: Pick<ClusterContext, "spec">,
   status: BalancerStatus,
   observed: Observed,
-): readonly Condition[] {
+): readonly Finding[] {
   const name = "balancer";
   if (status.kind === "unknown")
-    return [{ kind: "unknown", name, what: `the state of the balancer is unknown: ${status.why}` }];
+    return [unknown("balancer.unknown", name, `the state of the balancer is unknown: ${status.why}`)];
   if (status.kind === "missing")
-    return [{ kind: "problem", name, what: "the balancer of the cluster file does not exist", fix: "belt up" }];
+    return [problem("balancer.missing", name, "the balancer of the cluster file does not exist", belt("up"))];
   const serving = status.targets.filter(({ state }) => state === "in");
   const { machines, service } = standingIn(spec, observed);
   const taken = new Set(serving.map((target) => target.name));
   const leftOut = machines
     .filter((one) => spec.balancer?.groups.includes(one.group) && service.get(one.id) === "in" && !taken.has(one.name))
     .map((one) => one.name);
-  const conditions: Condition[] = [];
-  if (serving.length === 0 || leftOut.length > 0)
-    conditions.push({
-      kind: serving.length === 0 ? "problem" : "warning",
-      name,
-      machines: leftOut,
-      what: `the balancer sends no traffic to ${serving.length === 0 ? "any machine" : compressNames(leftOut)}`,
-      fix: leftOut.length > 0 ? "belt up" : "belt swarm status",
-    });
+  const findings: Finding[] = [];
+  const fix = leftOut.length > 0 ? belt("up") : belt("swarm status");
+  if (serving.length === 0)
+    findings.push(problem("balancer.no-targets", leftOut, "the balancer sends no traffic to any machine", fix));
+  else if (leftOut.length > 0)
+    findings.push(
+      warning("balancer.left-out", leftOut, `the balancer sends no traffic to ${compressNames(leftOut)}`, fix),
+    );
   const failing = status.ports.map(({ port }) => ({
     port,
     names: serving
@@ -139,13 +138,9 @@ export function balancerConditions(
     const isAll = names.length === serving.length;
     const ports = `${same.length === 1 ? "port" : "ports"} ${same.map(({ port }) => port).join(", ")}`;
     const what = `the balancer's check for ${ports} fails on ${isAll ? "every target" : compressNames(names)}`;
-    conditions.push({
-      kind: isAll ? "problem" : "warning",
-      name,
-      machines: names,
-      what,
-      fix: "belt docker service ls",
-    });
+    findings.push(
+      finding(isAll ? "problem" : "warning", "balancer.check-fails", names, what, belt("docker service ls")),
+    );
   }
-  return conditions;
+  return findings.map((one) => ({ ...one, subject: name }));
 }

@@ -1,6 +1,6 @@
-import type { Finding } from "../../core/plan/planned.ts";
 import type { Problem } from "../../providers/provider.ts";
 import type { Home } from "../../state/home/home.ts";
+import type { Finding } from "../../util/finding.ts";
 import type { HostView } from "../../util/process/this-host.ts";
 
 /** The inputs of the checks that `belt doctor` makes on the host where belt runs. */

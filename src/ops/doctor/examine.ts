@@ -5,8 +5,20 @@ import { judgeDisks } from "../../core/hosts/disks.ts";
 import type { MachineView, Observed } from "../../core/observe/observed.ts";
 import { isAtLeast } from "../../core/plan/engine-versions.ts";
 import { runningFaults, soundEnginesText } from "../../core/plan/known-bad.ts";
-import type { Finding, Rung } from "../../core/plan/planned.ts";
+import {
+  areaOf,
+  belt,
+  type Finding,
+  type FindingReport,
+  passed,
+  type Rung,
+  reportOf,
+  unknown,
+  warning,
+} from "../../util/finding.ts";
+import type { FindingCode } from "../../util/finding-codes.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
+import { conditionOf } from "./condition.ts";
 import { unreachableAuthorities } from "./external-ca.ts";
 import { keyFindings } from "./keys.ts";
 import { type Climb, climb, type Node } from "./ladder/climb.ts";
@@ -36,16 +48,32 @@ const checks = {
   outside: "containers reach the ports of other nodes; the internet was not tried",
 };
 
-/** The check under which the faults of a rung are listed; `nodes` for all other rungs. */
-const checkOf: Partial<Record<Rung, keyof typeof checks>> = { engine: "engines", paths: "ports" };
+/** The checks under which the faults of the diagnosis are listed, by code or else by rung; `nodes` for all others. */
+const faultChecks: Partial<Record<FindingCode | Rung, keyof typeof checks>> = {
+  engine: "engines",
+  paths: "ports",
+  container: "containers",
+  network: "overlay",
+  "network.detached": "containers",
+  "network.names": "names",
+  "network.outbound": "outside",
+};
+
+function checkOf(found: Finding): string {
+  return found.rung ? (faultChecks[found.code] ?? faultChecks[found.rung] ?? "nodes") : areaOf(found);
+}
 
 /** Runs every check on a swarm's machines: the diagnosis in `ladder/`, and early warnings such as expiring certificates. Takes no lock, and leaves nothing behind. */
-export async function examine(context: Context, observed: Observed, signal: AbortSignal): Promise<readonly Finding[]> {
+export async function examine(
+  context: Context,
+  observed: Observed,
+  signal: AbortSignal,
+): Promise<readonly FindingReport[]> {
   // If no manager answers, take the nodes from the cluster file: closed ports between them may be the cause.
   const isNode = ({ node, role }: MachineView) => node || (observed.swarmKnown && role);
   const all = observed.machines.filter((view) => view.machine && isNode(view));
   const inFolder = await expiriesInFolder(context.folder);
-  if (all.length === 0) return judgeExpiries(inFolder, context.deps.clock.now());
+  if (all.length === 0) return judgeExpiries(inFolder, context.deps.clock.now()).map(conditionOf);
 
   emit(context, {
     event: "note",
@@ -58,7 +86,7 @@ export async function examine(context: Context, observed: Observed, signal: Abor
   const findings = [
     ...climbed.faults.map((one): Finding => {
       const isIntended = one.cause === byOperator || (one.rung === "provider" && isAllOff);
-      return { ...one, name: checkOf[one.rung] ?? "nodes", ...(isIntended && { kind: "warning" }) };
+      return isIntended ? { ...one, severity: "warning" } : one;
     }),
     ...judgeSwarm(context, observed),
     ...nodes.flatMap((node) => judgeDisks(node.name, node.disks)),
@@ -79,22 +107,25 @@ export async function examine(context: Context, observed: Observed, signal: Abor
     texts.outside += ", and containers do not inherit engine.proxy: set HTTP_PROXY in their services";
   const answering = new Set(nodes.map(({ name }) => name));
   const absent = all.flatMap(({ name }) => (answering.has(name) ? [] : [[name, "no answer"] as const]));
-  return Object.entries(texts).flatMap(([name, what]): readonly Finding[] => {
-    const own = [...findings.filter((one) => one.name === name), ...(name === "nodes" ? [] : notChecked(name, absent))];
-    if (own.length > 0) return own;
+  return Object.entries(texts).flatMap(([name, what]): readonly FindingReport[] => {
+    const own = [
+      ...findings.filter((one) => checkOf(one) === name),
+      ...(name === "nodes" ? [] : notChecked(name, absent)),
+    ];
+    if (own.length > 0) return own.map((one) => ({ ...reportOf(one), name }));
     const needsTwo = ["overlay", "names", "outside", ...(all.length === 1 ? ["clocks", "ports"] : [])];
     return (all.length === 1 || observed.nodes?.length === 1) && needsTwo.includes(name)
       ? []
-      : [{ kind: "ok", name, what }];
+      : [reportOf(passed(name, what))];
   });
 }
 
 /** The findings that follow from the managers' node list alone. Pure. */
 function judgeSwarm({ spec }: Context, observed: Observed): readonly Finding[] {
-  const fix = "belt status";
+  const fix = belt("status");
   if (!observed.nodes) {
     const what = `could not get the node list from any manager: ${observed.swarmError ?? "no answer"}`;
-    return ["nodes", "engines"].map((name) => ({ kind: "unknown", name, what, fix }));
+    return ["nodes", "engines"].map((name) => unknown(`${name}.unknown`, name, what, fix));
   }
   const known = new Set(observed.machines.map(({ node }) => node?.id));
   const unmanaged = observed.nodes.filter(({ id, status }) => !known.has(id) && status === "ready");
@@ -102,11 +133,11 @@ function judgeSwarm({ spec }: Context, observed: Observed): readonly Finding[] {
     ...notChecked(
       "nodes",
       unmanaged.map(({ hostname }) => [hostname, "not a machine of this cluster"]),
-      "belt plan",
+      belt("plan"),
     ),
     ...runningFaults(spec.engine, observed).map(({ fault, version, names, fix: upgrade }): Finding => {
       const faulty = `Docker Engine ${version} on ${compressNames(names)}: ${fault.what}`;
-      return { kind: "warning", name: "engines", machines: names, what: faulty, fix: upgrade };
+      return warning("engines.known-fault", names, faulty, upgrade);
     }),
   ];
 }
@@ -127,7 +158,7 @@ async function examineTraffic(
       all.flatMap((node) => [why(node) ?? []].flat().map((one) => [node.name, one] as const)),
     );
   const failedAt = (...rungs: readonly Rung[]) =>
-    new Set(faults.flatMap(({ rung, machines }) => (rungs.includes(rung) ? machines : [])));
+    new Set(faults.flatMap(({ rung, machines = [] }) => (rung && rungs.includes(rung) ? machines : [])));
   const [engineless, outsiders] = [failedAt("engine"), failedAt("membership")];
   const whyNoEngine = ({ name }: Node) => (engineless.has(name) ? "the Docker engine is not working" : undefined);
   const whyNoClient = (node: Node) =>
@@ -199,19 +230,17 @@ async function examineTraffic(
       return outsideFault(connection, failure, signal);
     }),
   );
-  const under = (name: string, some: readonly (Finding | undefined)[]) =>
-    some.flatMap((one) => (one ? [{ ...one, name }] : []));
   const startFaultOf = (node: Node) => {
     const start = starts.get(node.name);
     return start && startFault(start, node);
   };
   return [
     ...reasons("ports", whyNoPath),
-    ...under("containers", all.map(startFaultOf)),
+    ...all.flatMap((node) => startFaultOf(node) ?? []),
     ...reasons("containers", whyNoClient),
-    ...under("names", nameFaults(links)),
-    ...under("overlay", linkFaults(links, setsMtu, await wrongSource(links.filter(isDead), all, signal))),
-    ...under("outside", outside),
+    ...nameFaults(links),
+    ...linkFaults(links, setsMtu, await wrongSource(links.filter(isDead), all, signal)),
+    ...outside.flatMap((one) => one ?? []),
     ...(isAlone ? [] : reasons("outside", (node) => (reached.has(node.name) ? undefined : whyNoLink(node)))),
     ...(isAlone ? [] : reasons("names", whyNoLink)),
     ...(isAlone

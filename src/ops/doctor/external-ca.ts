@@ -1,9 +1,9 @@
 import { field, mustRunScript } from "../../core/hosts/steps/script.ts";
 import { findRoot } from "../../core/hosts/swarm-state.ts";
 import type { Observed } from "../../core/observe/observed.ts";
-import type { Finding } from "../../core/plan/planned.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import { messageOf } from "../../util/errors.ts";
+import { type Finding, problem } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { notChecked } from "./machine-findings.ts";
@@ -71,13 +71,9 @@ export async function unreachableAuthorities(
   );
   const problems = [...failed].map(([what, some]): Finding => {
     const names = some.map(({ name }) => name);
-    return {
-      kind: "problem",
-      name: "certificates",
-      machines: names,
-      what: `${compressNames(names)} cannot use ${what}. Without it, no node can join or renew its certificate`,
-      fix: "Start that CA, or open the way to it from the managers",
-    };
+    const message = `${compressNames(names)} cannot use ${what}. Without it, no node can join or renew its certificate`;
+    const fix = "Start that CA, or open the way to it from the managers";
+    return problem("certificates.external-ca", names, message, fix);
   });
   const untried = answers.flatMap(({ name, untried }) =>
     untried ? [[name, `the external CA: ${untried}`] as const] : [],

@@ -3,13 +3,12 @@ import { expiriesInFolder, expiriesInLabels, judgeExpiries } from "../../core/ho
 import { judgeDisks, readDisks } from "../../core/hosts/disks.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
-import type { Finding } from "../../core/plan/planned.ts";
 import { healthLine, swarmHealth } from "../../core/plan/swarm-health.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { TaskRecord } from "../../swarm/engine.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
+import { type Finding, problem } from "../../util/finding.ts";
 import type { BalancerStatus } from "./balancer.ts";
-import type { Condition } from "./condition.ts";
 import { keyFindings } from "./keys.ts";
 import { diagnose } from "./ladder/diagnose.ts";
 import { type Diagnosing, unfinished } from "./ladder/symptoms.ts";
@@ -40,46 +39,38 @@ export async function healthOf(
   observed: Observed,
   { allDisks = false, visit }: HealthReading,
   signal: AbortSignal,
-): Promise<readonly Condition[]> {
-  const [faults, { conditions, history }] = await Promise.all([
+): Promise<readonly Finding[]> {
+  const [faults, { findings: ofServices, history }] = await Promise.all([
     diagnose(context, observed, [], signal),
     serviceHealth(context, observed, signal),
   ]);
   const disks = await diskFindingsOf(context, observed, { history: allDisks ? undefined : history, visit }, signal);
   // A node whose disks cannot be read has a fault that the swarm does not see.
-  const told = new Set(faults.flatMap(({ machines }) => machines));
-  const unread = disks.flatMap(({ kind, machines = [] }) => (kind === "unknown" ? machines : []));
+  const told = new Set(faults.flatMap(({ machines = [] }) => machines));
+  const unread = disks.flatMap(({ severity, machines = [] }) => (severity === "unknown" ? machines : []));
   const hasUndiagnosed = unread.some((name) => !told.has(name));
   const found = hasUndiagnosed ? await diagnose(context, observed, unread, signal) : faults;
-  const closed = new Set(found.flatMap(({ machines }) => machines));
+  const closed = new Set(found.flatMap(({ machines = [] }) => machines));
   const diskFindings = disks.filter(
-    ({ kind, machines = [] }) => kind !== "unknown" || !machines.some((name) => closed.has(name)),
+    ({ severity, machines = [] }) => severity !== "unknown" || !machines.some((name) => closed.has(name)),
   );
   const expiries = [...(await expiriesInFolder(context.folder)), ...expiriesInLabels(observed)];
   return [
-    ...managerConditions(observed),
-    ...named("nodes", unfinished(observed, context.journal.state)),
-    ...named("nodes", found),
-    ...conditions,
-    ...named("disks", diskFindings),
-    ...named("certificates", judgeExpiries(expiries, context.deps.clock.now())),
-    ...named("certificates", await keyFindings(context, observed)),
+    ...managerFindings(observed),
+    ...unfinished(observed, context.journal.state),
+    ...found,
+    ...ofServices,
+    ...diskFindings,
+    ...judgeExpiries(expiries, context.deps.clock.now()),
+    ...(await keyFindings(context, observed)),
   ];
 }
 
-function named(name: Condition["name"], findings: readonly Finding[]): readonly Condition[] {
-  return findings.map(({ kind, ...rest }) => ({
-    ...rest,
-    name,
-    kind: kind === "problem" || kind === "warning" ? kind : "unknown",
-  }));
-}
-
-function managerConditions(observed: Observed): readonly Condition[] {
+function managerFindings(observed: Observed): readonly Finding[] {
   const health = swarmHealth(observed);
   if (health.kind === "none" || health.kind === "healthy") return [];
   if (health.kind === "degraded" && !health.isShort && health.managers.silent.length === 0) return [];
-  return [{ kind: "problem", name: "managers", what: healthLine(health) ?? "" }];
+  return [problem(`managers.${health.kind}`, "managers", healthLine(health) ?? "")];
 }
 
 /** The swarm remembers failed tasks long after their cause is gone, so `history` only tells which nodes to ask. */

@@ -1,4 +1,4 @@
-import type { Finding } from "../../core/plan/planned.ts";
+import { type Finding, passed, unknown, warning } from "../../util/finding.ts";
 import { type ModuleState, moduleStates } from "../../util/process/kernel-modules.ts";
 import type { HostView } from "../../util/process/this-host.ts";
 import type { Check } from "./check.ts";
@@ -35,7 +35,7 @@ export const kernelCheck: Check = {
 
 async function checkCgroups(host: HostView): Promise<Finding> {
   const isVersion2 = await host.exists("/sys/fs/cgroup/cgroup.controllers");
-  return { name: "cgroups", kind: "ok", what: isVersion2 ? "version 2" : "version 1" };
+  return passed("cgroups", isVersion2 ? "version 2" : "version 1");
 }
 
 function aboutModule(module: string, state: ModuleState, canLoad: boolean): Finding {
@@ -43,20 +43,18 @@ function aboutModule(module: string, state: ModuleState, canLoad: boolean): Find
   const consequence = consequences[module];
   switch (state) {
     case "ready":
-      return { name, kind: "ok", what: "loaded" };
+      return passed(name, "loaded");
     case "loadable": {
       const how = onDemand.has(module) ? "the kernel loads it at its first use" : "belt loads it before machines start";
-      return { name, kind: "ok", what: `not loaded; ${how}` };
+      return passed(name, `not loaded; ${how}`);
     }
     case "absent":
-      return { name, kind: "warning", what: `missing: ${consequence}`, fix: "Use a kernel with this module" };
-    case "unknown":
-      return {
-        name,
-        kind: "unknown",
-        what: `not loaded, and this kernel has no module list to check; without the module, ${consequence}`,
-        fix: `${canLoad ? "" : "apt-get install kmod && "}modprobe ${module}`,
-      };
+      return warning("local.kernel-module", name, `missing: ${consequence}`, "Use a kernel with this module");
+    case "unknown": {
+      const message = `not loaded, and this kernel has no module list to check; without the module, ${consequence}`;
+      const fix = `${canLoad ? "" : "apt-get install kmod && "}modprobe ${module}`;
+      return unknown("local.unknown", name, message, fix);
+    }
   }
 }
 
@@ -64,12 +62,12 @@ function aboutModule(module: string, state: ModuleState, canLoad: boolean): Find
 async function checkInotify(host: HostView): Promise<Finding> {
   const limit = Number((await host.readText("/proc/sys/fs/inotify/max_user_instances")) ?? Number.NaN);
   const name = "inotify";
-  if (!Number.isInteger(limit)) return { name, kind: "unknown", what: "the limit cannot be read" };
+  if (!Number.isInteger(limit)) return unknown("local.unknown", name, "the limit cannot be read");
   const note = limit >= 512 ? "" : "; belt raises it while there are local machines";
-  return { name, kind: "ok", what: `${limit} instances per user${note}` };
+  return passed(name, `${limit} instances per user${note}`);
 }
 
 async function checkSecurity(host: HostView): Promise<readonly Finding[]> {
   const apparmor = (await host.readText("/sys/module/apparmor/parameters/enabled"))?.trim();
-  return apparmor === "Y" ? [{ name: "AppArmor", kind: "ok", what: "on" }] : [];
+  return apparmor === "Y" ? [passed("AppArmor", "on")] : [];
 }

@@ -1,6 +1,5 @@
 import type { ClusterContext } from "../../core/context.ts";
 import type { Observed } from "../../core/observe/observed.ts";
-import type { Finding } from "../../core/plan/planned.ts";
 import { authorityDigest } from "../../state/keys/keyring.ts";
 import { authorityFile, authorityKeyFile } from "../../state/keys/keys.ts";
 import {
@@ -14,8 +13,8 @@ import {
   tokensDigest,
 } from "../../state/keys/rotations.ts";
 import type { SwarmObject } from "../../swarm/engine.ts";
+import { belt, type Finding, type FindingReport, warning } from "../../util/finding.ts";
 import { ownerOf, readTextIfThere } from "../../util/fs/files.ts";
-import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import type { Secret } from "../../util/secret.ts";
 import { pemBlocks } from "../../util/text/pem.ts";
@@ -26,11 +25,14 @@ export async function keyFindings(
   observed: Observed,
 ): Promise<readonly Finding[]> {
   const [record, outdated] = await Promise.all([keyring.rotations(), keyring.outdatedAuthority()]);
-  const warnings = [...interrupted(record), ...unfinishedOn(record, observed)];
+  const begun = interrupted(record).map(({ what, fix }) =>
+    warning("certificates.rotation-interrupted", "keys", what, fix),
+  );
+  const warnings = [...begun, ...unfinishedOn(record, observed)];
   const [unlockKey] = record.history["unlock-key"] ? await unlockKeys.read() : [];
   if (observed.nodes && keyring.swarm) warnings.push(...broughtBack(record.history, keyring.swarm, unlockKey));
   const lost = await keyring.lostAuthority();
-  if (lost) warnings.push({ what: lost.message, fix: lost.hint ?? "" });
+  if (lost) warnings.push(warning("certificates.ca-lost", "ca", lost.message, lost.hint ?? ""));
   else if (outdated) {
     const { error, clients } = outdated;
     const effect = {
@@ -39,17 +41,18 @@ export async function keyFindings(
       refused: "your client certificate no longer works",
     }[clients];
     const matters = clients !== "current" || (await ownerOf(authorityKeyFile(folder))) !== undefined;
-    if (matters) warnings.push({ what: `${error.message}: ${effect}`, fix: error.hint ?? "" });
+    if (matters)
+      warnings.push(warning("certificates.ca-outdated", "ca", `${error.message}: ${effect}`, error.hint ?? ""));
   } else if (record.history.ca && Object.keys(record.underWay).length === 0) {
     const isOwner = (await ownerOf(authorityKeyFile(folder))) !== undefined;
     const what = `engines still trust the CA that was replaced on ${record.history.ca.at.slice(0, 10)}`;
     if (isOwner && pemBlocks((await readTextIfThere(authorityFile(folder))) ?? "").length > 1)
-      warnings.push({ what, fix: "belt rotate ca --finish" });
+      warnings.push(warning("certificates.old-ca-trusted", "ca", what, belt("rotate ca --finish")));
   }
-  return warnings.map((one) => ({ ...one, kind: "warning", name: "certificates" }));
+  return warnings;
 }
 
-type Warning = Required<Pick<Finding, "fix" | "what">> & Pick<Finding, "machines">;
+type Warning = Required<Pick<FindingReport, "fix" | "what">>;
 
 function interrupted({ underWay }: Rotations): readonly Warning[] {
   return Object.entries(underWay).map(([fix, { at, left }]) => ({
@@ -58,7 +61,7 @@ function interrupted({ underWay }: Rotations): readonly Warning[] {
   }));
 }
 
-function unfinishedOn(record: Rotations, { machines }: Observed): readonly Warning[] {
+function unfinishedOn(record: Rotations, { machines }: Observed): readonly Finding[] {
   const left = ({ sshKey, logins, certificates, watcher }: Pending): string =>
     [
       ...(sshKey ? ["the old SSH key"] : logins ? ["logins with a removed key"] : []),
@@ -71,16 +74,14 @@ function unfinishedOn(record: Rotations, { machines }: Observed): readonly Warni
   });
   return [...Map.groupBy(found, (one) => `${one.isOff} ${one.left}`).values()].map((some) => {
     const names = some.map(({ name }) => name);
-    return {
-      machines: names,
-      what: `a rotation is pending on ${compressNames(names)}, which may still have ${some[0]?.left}`,
-      fix: some[0]?.isOff ? quoteCommand(["belt", "start", compressNames(names)]) : "belt up",
-    };
+    const message = `a rotation is pending on ${compressNames(names)}, which may still have ${some[0]?.left}`;
+    const fix = some[0]?.isOff ? belt("start", compressNames(names)) : belt("up");
+    return warning("certificates.rotation-pending", names, message, fix);
   });
 }
 
 /** The keys of a swarm that were replaced once, as after a restore from before their rotation. Pure. */
-export function broughtBack(history: History, swarm: SwarmObject, unlockKey?: Secret): readonly Warning[] {
+export function broughtBack(history: History, swarm: SwarmObject, unlockKey?: Secret): readonly Finding[] {
   const digests: readonly (readonly [KeyKind, string])[] = [
     ["swarm-ca", authorityDigest(swarm.root ?? "")],
     ["tokens", tokensDigest(swarm)],
@@ -89,5 +90,6 @@ export function broughtBack(history: History, swarm: SwarmObject, unlockKey?: Se
   const back = digests.flatMap(([key, digest]) => (history[key]?.replaced.includes(digest) ? key : []));
   if (back.length === 0) return [];
   const named = back.map((key) => `${keyNames[key]}, replaced on ${history[key]?.at.slice(0, 10)}`).join("; ");
-  return [{ what: `the swarm has keys again that were replaced: ${named}`, fix: `belt rotate ${back.join(" ")}` }];
+  const message = `the swarm has keys again that were replaced: ${named}`;
+  return [warning("certificates.old-keys-restored", "swarm", message, belt("rotate", ...back))];
 }

@@ -1,4 +1,4 @@
-import type { Finding } from "../../core/plan/planned.ts";
+import { belt, type Finding, passed, problem, unknown, warning } from "../../util/finding.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { bytesText } from "../../util/text/bytes-text.ts";
 import type { Check, CheckContext } from "./check.ts";
@@ -24,14 +24,9 @@ export const localMachinesCheck: Check = {
   look: async (context) => {
     const { platform, uid } = context.host;
     if (platform !== "linux") {
-      const fix = "belt cluster new --provider PROVIDER NAME";
+      const fix = `${belt("cluster new --provider PROVIDER NAME")}`;
       return [
-        {
-          kind: "problem",
-          name: "local machines",
-          what: `local machines need Linux, and this host runs ${platform}`,
-          fix,
-        },
+        problem("local.not-linux", "local machines", `local machines need Linux, and this host runs ${platform}`, fix),
       ];
     }
     return [checkUser(uid), await checkPrograms(context), await inspectDisk(context), checkMemory(context)];
@@ -39,13 +34,8 @@ export const localMachinesCheck: Check = {
 };
 
 function checkUser(uid: number): Finding {
-  if (uid === 0) return { kind: "ok", name: "root", what: "running as root" };
-  return {
-    kind: "problem",
-    name: "root",
-    what: `running as user ${uid}; local machines need root`,
-    fix: "sudo belt up",
-  };
+  if (uid === 0) return passed("root", "running as root");
+  return problem("local.not-root", "root", `running as user ${uid}; local machines need root`, "sudo belt up");
 }
 
 async function checkPrograms({ host }: CheckContext): Promise<Finding> {
@@ -53,33 +43,27 @@ async function checkPrograms({ host }: CheckContext): Promise<Finding> {
     programs.map(async (entry) => ({ entry, path: await host.findProgram(entry[0], { system: true }) })),
   );
   const missing = found.filter(({ path }) => path === undefined).map(({ entry }) => entry);
-  if (missing.length === 0)
-    return { name: "packages", kind: "ok", what: programs.map(([program]) => program).join(", ") };
+  if (missing.length === 0) return passed("packages", programs.map(([program]) => program).join(", "));
   const packages = [...new Set(missing.map(([, packageName]) => packageName))];
-  return {
-    name: "packages",
-    kind: "problem",
-    what: `missing: ${missing.map(([program]) => program).join(", ")}`,
-    fix: `belt up --yes installs them, or: ${quoteCommand(["apt-get", "install", ...packages])}`,
-  };
+  const message = `missing: ${missing.map(([program]) => program).join(", ")}`;
+  const fix = belt("up --yes").explained(
+    "",
+    ` installs them, or: ${quoteCommand(["apt-get", "install", ...packages])}`,
+  );
+  return problem("local.packages", "packages", message, fix);
 }
 
 async function inspectDisk({ host, env }: CheckContext): Promise<Finding> {
   const root = env["BELT_LOCAL_ROOT"] || "/var/lib/beltkit";
   const free = await host.freeBytes(root);
-  if (free === undefined) return { name: "disk", kind: "unknown", what: `cannot read ${root}` };
+  if (free === undefined) return unknown("local.unknown", "disk", `cannot read ${root}`);
   const what = `${bytesText(free)} free for ${root}`;
-  if (free >= littleDisk) return { name: "disk", kind: "ok", what };
-  return { name: "disk", kind: "warning", what, fix: "Free some space, or set BELT_LOCAL_ROOT to a larger disk" };
+  if (free >= littleDisk) return passed("disk", what);
+  return warning("local.low-disk", "disk", what, "Free some space, or set BELT_LOCAL_ROOT to a larger disk");
 }
 
 function checkMemory({ host }: CheckContext): Finding {
   const what = `${bytesText(host.memoryBytes)} of memory`;
-  if (host.memoryBytes >= littleMemory) return { name: "memory", kind: "ok", what };
-  return {
-    name: "memory",
-    kind: "warning",
-    what,
-    fix: "Use fewer machines: belt template show quickstart > cluster.yml",
-  };
+  if (host.memoryBytes >= littleMemory) return passed("memory", what);
+  return warning("local.low-memory", "memory", what, "Use fewer machines: belt template show quickstart > cluster.yml");
 }

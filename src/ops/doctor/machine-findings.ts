@@ -1,5 +1,5 @@
 import { onMachines } from "../../core/hosts/on-machines.ts";
-import type { Finding } from "../../core/plan/planned.ts";
+import { belt, type Finding, type Fix, finding, unknown, warning } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { clockToleranceMs, type MachineReading } from "./read-machine.ts";
 
@@ -19,15 +19,14 @@ export function judgeClocks(readings: readonly Pick<MachineReading, "name" | "cl
   const medians = spans.slice(Math.ceil(spans.length / 2) - 1, Math.floor(spans.length / 2) + 1);
   const [usual] = medians.toSorted((a, b) => Math.abs(middle(a)) - Math.abs(middle(b)));
   return readings.flatMap(({ name, clock }): readonly Finding[] => {
-    const about = { name: "clocks", machines: [name] };
     if (usual && gap(clock, usual) > skewMs.warning) {
       const offMs = middle(clock) - middle(usual);
       const what = `the clock of ${name} is ${Math.round(Math.abs(offMs) / 1000)} s ${offMs > 0 ? "ahead of" : "behind"} the other nodes'`;
       const kind = Math.abs(offMs) > skewMs.problem ? "problem" : "warning";
-      return [{ ...about, kind, what, fix: onMachines([name], "timedatectl", "set-ntp", "true") }];
+      return [finding(kind, "clocks.skewed", [name], what, onMachines([name], "timedatectl", "set-ntp", "true"))];
     }
     if (isExact(clock)) return [];
-    return [{ ...about, kind: "unknown", what: `the clock of ${name} could not be read in time`, fix: "belt doctor" }];
+    return [unknown("clocks.unknown", [name], `the clock of ${name} could not be read in time`, belt("doctor"))];
   });
 }
 
@@ -37,23 +36,17 @@ export function judgeBoot(readings: readonly Pick<MachineReading, "name" | "engi
   if (machines.length === 0) return [];
   const what = `docker.service is disabled on ${compressNames(machines)}: the engine runs, but is not set to start at boot`;
   const fix = onMachines(machines, "systemctl", "enable", "docker.service");
-  return [{ kind: "warning", name: "engines", machines, what, fix }];
+  return [warning("engines.disabled", machines, what, fix)];
 }
 
 /** One `unknown` for each reason why a check left machines out. Pure. */
 export function notChecked(
-  name: string,
+  check: string,
   reasons: Iterable<readonly [machine: string, why: string]>,
-  fix?: string,
+  fix?: Fix,
 ): readonly Finding[] {
   return [...Map.groupBy(reasons, ([, why]) => why)].map(([why, some]) => {
     const machines = some.map(([machine]) => machine);
-    return {
-      kind: "unknown",
-      name,
-      machines,
-      what: `not checked on ${compressNames(machines)}: ${why}`,
-      ...(fix && { fix }),
-    };
+    return unknown(`${check}.unknown`, machines, `not checked on ${compressNames(machines)}: ${why}`, fix);
   });
 }

@@ -1,3 +1,4 @@
+import { passed, problem } from "../../util/finding.ts";
 import type { Check } from "./check.ts";
 
 /** Whether machines can be created on the user's own engine, if they are to be. */
@@ -6,7 +7,7 @@ export const ownDockerCheck: Check = {
   look: async ({ providers, problemsOf }) => {
     if (!problemsOf || !(await providers()).has("docker")) return [];
     const problems = await problemsOf("docker");
-    if (problems.length === 0) return [{ kind: "ok", name: "Docker", what: "answers, and can run machines" }];
-    return problems.map(({ message, hint }) => ({ kind: "problem", name: "Docker", what: message, fix: hint }));
+    if (problems.length === 0) return [passed("Docker", "answers, and can run machines")];
+    return problems.map(({ message, hint }) => problem("local.docker", "Docker", message, hint));
   },
 };

@@ -1,11 +1,10 @@
 import { runtimeIn, runtimeLines } from "../../core/hosts/packages/runtime.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
 import { runtimeText } from "../../core/plan/engine-upgrade.ts";
-import type { Finding } from "../../core/plan/planned.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { messageOf } from "../../util/errors.ts";
-import { quoteCommand } from "../../util/process/shell.ts";
+import { belt, type Finding, warning } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { notChecked } from "./machine-findings.ts";
@@ -33,8 +32,8 @@ export async function outdatedRuntimes(
   const warnings = [...Map.groupBy(outdated, ({ changes }) => changes)].map(([changes, some]): Finding => {
     const machines = some.map(({ name }) => name);
     const what = `the container runtime on ${compressNames(machines)} is outdated, and may lack security fixes: ${changes}`;
-    const fix = quoteCommand(["belt", "upgrade", "engine", compressNames(machines)]);
-    return { kind: "warning", name: "engines", machines, what, fix };
+    const fix = belt("upgrade engine", compressNames(machines));
+    return warning("engines.outdated-runtime", machines, what, fix);
   });
   const unread = read.flatMap(({ name, result }) =>
     result.status === "rejected" ? [[name, messageOf(result.reason)] as const] : [],

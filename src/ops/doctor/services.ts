@@ -7,20 +7,19 @@ import { isShort, type Judged, unclearText, whyOverrun } from "../../swarm/tasks
 import { listingTimeMs } from "../../swarm/tasks/listing-time.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { messageOf } from "../../util/errors.ts";
-import { quoteCommand } from "../../util/process/shell.ts";
+import { belt, type Finding, problem, unknown } from "../../util/finding.ts";
 import { visibleLine } from "../../util/text/visible.ts";
-import type { Condition } from "./condition.ts";
 
 /** The services that do not run as they should, and the tasks that they were judged by. */
 export async function serviceHealth(
   context: EngineContext,
   observed: Observed,
   signal: AbortSignal,
-): Promise<{ readonly conditions: readonly Condition[]; readonly history: readonly TaskRecord[] }> {
+): Promise<{ readonly findings: readonly Finding[]; readonly history: readonly TaskRecord[] }> {
   const { deps, sessions } = context;
   const { timeoutMs = readingDeadlineMs, by = "", nodes = [] } = observed;
   const manager = machinesIn(observed).get(by);
-  if (!manager) return { conditions: [], history: [] }; // that is a condition of the managers
+  if (!manager) return { findings: [], history: [] }; // that is a condition of the managers
   let count = 0;
   try {
     const late = {
@@ -35,44 +34,29 @@ export async function serviceHealth(
       return { services, tasks: services.length === 0 ? [] : await engine.tasks.history(inner) };
     });
     const judged = await judgeServices(context, { services, tasks, nodes, machines: () => observed }, signal);
-    return { conditions: judged.flatMap(conditionOf), history: tasks };
+    return { findings: judged.flatMap(findingsOf), history: tasks };
   } catch (error) {
     signal.throwIfAborted();
     const what = `the state of the services is unknown: ${messageOf(error)}`;
-    return { conditions: [{ kind: "unknown", name: "services", what, fix: "belt status" }], history: [] };
+    return { findings: [unknown("services.unknown", "services", what, belt("status"))], history: [] };
   }
 }
 
-function conditionOf(judged: Judged): readonly Condition[] {
+function findingsOf(judged: Judged): readonly Finding[] {
   const { service, ready, desired, reason, unclear, down } = judged;
   const { name } = service;
-  const details = quoteCommand(["belt", "docker", "service", "ps", "--no-trunc", name]);
+  const details = belt("docker service ps --no-trunc", name);
   if (judged.state === "overrun") {
-    const fix = quoteCommand(["belt", "docker", "service", "rm", name]);
-    return [
-      { kind: "problem", name: "services", what: visibleLine(`service ${name}: ${whyOverrun}`), fix, service: name },
-    ];
+    const fix = belt("docker service rm", name);
+    return [problem("services.overrun", name, visibleLine(`service ${name}: ${whyOverrun}`), fix)];
   }
   if (!isShort(judged))
-    return unclear.length > 0
-      ? [{ kind: "unknown", name: "services", what: visibleLine(unclearText(name)), fix: details, service: name }]
-      : [];
+    return unclear.length > 0 ? [unknown("services.unclear", name, visibleLine(unclearText(name)), details)] : [];
   const what = visibleLine(`service ${name} runs ${ready} of ${desired} tasks: ${reason}`);
-  if (judged.isOverlooked)
-    return [
-      {
-        kind: "problem",
-        name: "services",
-        what,
-        fix: quoteCommand(["belt", "service", "restart", name]),
-        service: name,
-      },
-    ];
+  if (judged.isOverlooked) return [problem("services.not-scheduled", name, what, belt("service restart", name))];
   // A task that failed would fail again; one that was only stopped needs no more than a start.
   const isStopped = down.length > 0 && down.every(({ error }) => error === "");
   const mayLeaveData = service.constraints.length === 0 && service.mounts?.some(({ type }) => type === "volume");
-  const start = quoteCommand(["belt", "docker", "service", "update", "--force", "--detach", name]);
-  return [
-    { kind: "problem", name: "services", what, fix: isStopped && !mayLeaveData ? start : details, service: name },
-  ];
+  const start = belt("docker service update --force --detach", name);
+  return [problem("services.short", name, what, isStopped && !mayLeaveData ? start : details)];
 }

@@ -1,9 +1,9 @@
 import type { ClusterContext, EngineContext } from "../../core/context.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
-import type { Finding } from "../../core/plan/planned.ts";
 import type { Engine } from "../../swarm/engine.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
+import { type Finding, warning } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 
@@ -17,11 +17,11 @@ export async function unpublishedPorts(
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
   const { groups = [], ports = [] } = spec.balancer ?? {};
-  if (spec.balancer && !spec.machines.some(({ group }) => groups.includes(group)))
-    return warning(
-      `the cluster file has no machine in ${groups.join(", ")}, so the balancer has no target and every request fails`,
-      "add machines there, or name another group in balancer.groups",
-    );
+  if (spec.balancer && !spec.machines.some(({ group }) => groups.includes(group))) {
+    const message = `the cluster file has no machine in ${groups.join(", ")}, so the balancer has no target and every request fails`;
+    const fix = "add machines there, or name another group in balancer.groups";
+    return [warning("balancer.empty-groups", "balancer", message, fix)];
+  }
   const nodes = spec.machines.filter(
     ({ group, role }) => groups.includes(group) && ["manager", "worker"].includes(role),
   );
@@ -42,10 +42,6 @@ export async function unpublishedPorts(
   });
 }
 
-function warning(what: string, fix: string): readonly Finding[] {
-  return [{ kind: "warning", name: "balancer", what, fix }];
-}
-
 interface Wish {
   readonly ports: readonly number[];
   readonly targets: readonly { readonly name: string; readonly nodeId: string }[];
@@ -59,19 +55,18 @@ async function findingsOf(engine: Engine, { ports, targets }: Wish, signal: Abor
   const ids = outsideMesh.flatMap(({ owners }) => owners.map(({ id }) => id));
   const tasks = await engine.tasks.historyOf({ services: ids }, signal);
   return outsideMesh.flatMap(({ port, owners }) => {
-    if (owners.length === 0)
-      return warning(
-        `no service publishes port ${port}/tcp, on which the balancer reaches its targets`,
-        "deploy a service that publishes it, or change the port under balancer in the cluster file",
-      );
+    if (owners.length === 0) {
+      const message = `no service publishes port ${port}/tcp, on which the balancer reaches its targets`;
+      const fix = "deploy a service that publishes it, or change the port under balancer in the cluster file";
+      return warning("balancer.port-unpublished", "balancer", message, fix);
+    }
     const own = tasks.filter(({ serviceId, isEnding }) => !isEnding && owners.some(({ id }) => id === serviceId));
     const served = new Set(own.flatMap(({ nodeId, state }) => (state === "running" ? nodeId : [])));
     const without = targets.flatMap(({ name, nodeId }) => (served.has(nodeId) ? [] : name));
     if (without.length === 0) return [];
     const who = visibleLine(owners.map(({ name }) => name).join(", "));
-    return warning(
-      `port ${port}/tcp is published in host mode by ${who}, which runs no task on ${compressNames(without)}`,
-      "run it as a global service on all of the balancer's targets",
-    );
+    const message = `port ${port}/tcp is published in host mode by ${who}, which runs no task on ${compressNames(without)}`;
+    const fix = "run it as a global service on all of the balancer's targets";
+    return warning("balancer.port-partly-published", "balancer", message, fix);
   });
 }

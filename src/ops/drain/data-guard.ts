@@ -33,9 +33,8 @@ import { tasksOnNode } from "../../swarm/tasks/on-node.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
 import type { Hold } from "../../swarm/tasks/temporary-spec.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
-import { BeltError } from "../../util/errors.ts";
+import { belt, type Classified, finding, refusal } from "../../util/finding.ts";
 import type { NodeId } from "../../util/names.ts";
-import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { type Holds, releaseServices } from "./held-services.ts";
@@ -66,7 +65,7 @@ export interface Leaving extends Fate {
 }
 
 /** One reason for which the data guard refuses a change. */
-export interface DataRefusal {
+export interface DataRefusal extends Classified {
   /** `destroyed`: data goes with its machine; `left`: tasks move away from it; `unknown`: a machine or the swarm cannot be asked. */
   readonly kind: "destroyed" | "left" | "unknown";
   readonly message: string;
@@ -74,6 +73,10 @@ export interface DataRefusal {
   readonly hasVolumes?: true;
   /** The services that write that data, each with the paths that its label `belt.data.disposable` would have to list. */
   readonly mounts?: readonly { readonly service: string; readonly targets: readonly string[] }[];
+}
+
+function dataRefusal(kind: DataRefusal["kind"], subject: string, message: string): DataRefusal {
+  return { kind, ...finding(kind === "unknown" ? kind : "problem", `data.${kind}`, subject, message) };
 }
 
 /** What a plan says about the data guard. */
@@ -119,7 +122,7 @@ async function findRefusals(
   const nodes = targets.filter(({ role }) => role !== undefined).map(({ name }) => name);
   if (!manager && nodes.length > 0 && context.journal.state.swarmId !== undefined) {
     const message = `no manager answers, so it is unknown whether tasks keep data on ${compressNames(nodes)}; bring a manager back first`;
-    return [{ kind: "unknown", message }];
+    return [dataRefusal("unknown", compressNames(nodes), message)];
   }
   const work =
     known ?? (manager ? await readWorkload(context, manager, signal) : { services: [], tasks: [], nodes: [] });
@@ -220,8 +223,7 @@ export function refuseDataLoss(refusals: readonly DataRefusal[]): void {
       : []),
     "To continue and accept the loss: --allow-data-loss",
   ];
-  const hint = [waysOut.join(" "), ...labelCommands(refusals)].join("\n");
-  throw new BeltError("guard.data", refusals.map(({ message }) => message).join("; "), { hint });
+  throw refusal("guard.data", refusals, { after: [...waysOut, ...labelCommands(refusals)] });
 }
 
 /** For the first few services, the command that declares their mounts disposable. */
@@ -232,7 +234,7 @@ function labelCommands(refusals: readonly DataRefusal[]): readonly string[] {
   );
   return [...byService].slice(0, maxCommands).map(([service, mounts]) => {
     const label = `${disposableLabel}=${[...new Set(mounts.flatMap(({ targets }) => targets))].join(",")}`;
-    const command = quoteCommand(["belt", "docker", "service", "update", "--detach", "--label-add", label, service]);
+    const command = belt("docker service update --detach --label-add", label, service);
     return visibleLine(`If ${service} can do without these files: ${command}`);
   });
 }
@@ -436,7 +438,7 @@ function refusalsOf(risks: readonly Risk[], { services }: Pick<SwarmWork, "servi
   const parts = risks.flatMap(splitByDisk);
   return parts.flatMap(({ name, isDestroyed, isHarmless, data, unknown }): DataRefusal | [] => {
     if (unknown !== undefined && !isHarmless)
-      return { kind: "unknown", message: `it is unknown whether ${name} holds data: ${unknown}` };
+      return dataRefusal("unknown", name, `it is unknown whether ${name} holds data: ${unknown}`);
     if (data.length === 0) return [];
     const more = data.length > maxNamed ? [`and ${data.length - maxNamed} smaller ones`] : [];
     const list = [...data.slice(0, maxNamed).map(describeHolding), ...more].join(", ");
@@ -450,8 +452,8 @@ function refusalsOf(risks: readonly Risk[], { services }: Pick<SwarmWork, "servi
       ...(data.every(({ kind, disk }) => kind === "volume" && !disk) && { hasVolumes: true as const }),
     };
     return isDestroyed
-      ? { kind: "destroyed", message: `data on ${name} would be destroyed: ${list}`, ...facts }
-      : { kind: "left", message: `tasks on ${name} would leave their local data behind: ${list}`, ...facts };
+      ? { ...dataRefusal("destroyed", name, `data on ${name} would be destroyed: ${list}`), ...facts }
+      : { ...dataRefusal("left", name, `tasks on ${name} would leave their local data behind: ${list}`), ...facts };
   });
 }
 

@@ -1,5 +1,6 @@
 import { type ClusterContext, type EngineContext, type LiveCluster, reach } from "../../core/context.ts";
-import type { Damage } from "../../core/observe/manager-state.ts";
+import { onMachines } from "../../core/hosts/on-machines.ts";
+import { type Damage, damageOf } from "../../core/observe/manager-state.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { canLead, until } from "../../core/run/node-wait.ts";
@@ -8,6 +9,7 @@ import { despiteConflicts } from "../../swarm/conflict.ts";
 import { rebuiltLabel } from "../../swarm/identity.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError } from "../../util/errors.ts";
+import { warning } from "../../util/finding.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 
@@ -64,8 +66,8 @@ export async function strayManagers(
       );
       if ((labels[rebuiltLabel] ?? "") >= rebuilt.mark) return [];
       const what = `${name} was declared lost, but is back and runs the old swarm, with duplicates of the services`;
-      const fix = `The old swarm may hold changes that the current swarm lacks. Save what you need, then run: belt ssh ${name} --sudo -- docker swarm leave --force`;
-      return [{ name, what, fix }];
+      const fix = `The old swarm may hold changes that the current swarm lacks. Save what you need, then run: ${onMachines([name], "docker", "swarm", "leave", "--force")}`;
+      return [damageOf(warning("managers.old-swarm", name, what, fix))];
     }),
   );
   signal.throwIfAborted();

@@ -11,6 +11,7 @@ import { machineNameOf } from "../../swarm/machine-name.ts";
 import { isAlive, isManager, isMember, membersOf } from "../../swarm/members.ts";
 import { faultToleranceOf } from "../../swarm/quorum.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
+import { refusal } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
 
@@ -82,7 +83,7 @@ export async function verify(
 async function refuseBlockedPaths(context: LiveCluster, signal: AbortSignal): Promise<void> {
   const faults = await diagnose(context, await observe(context, true, signal, readingDeadlineMs), [], signal);
   const closed = faults.find(({ rung, cause }) => rung === "paths" && cause !== undefined);
-  if (closed) throw new BeltError("swarm.unverified", closed.what, { hint: closed.fix });
+  if (closed) throw refusal("swarm.unverified", [closed]);
 }
 
 /** Dead managers of the cluster, which count against the majority until they are removed. */

@@ -2,8 +2,8 @@ import type { LiveCluster } from "../../core/context.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
+import { findingLine, reportOf } from "../../util/finding.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
-import { findingLine } from "../doctor/ladder/fault.ts";
 import { findRecovery } from "./find-recovery.ts";
 import type { Recovery } from "./plan.ts";
 
@@ -19,12 +19,12 @@ export async function planRecovery(
 ): Promise<Recovery> {
   try {
     const { recovery, observed } = await findRecovery(context, givenUp, signal);
-    const findings = await diagnose(context, observed, [], signal);
+    const findings = (await diagnose(context, observed, [], signal)).map(reportOf);
     return { ...recovery, ...(findings.length > 0 && { findings }) };
   } catch (error) {
     if (!isBeltError(error, "swarm.no-leader", "guard.quorum", "ssh.auth-refused")) throw error;
     const faults = await diagnose(context, await observe(context, true, signal, readingDeadlineMs), [], signal);
-    const lines = faults.filter(({ rung, fix }) => rung !== "provider" && fix !== "belt recover").map(findingLine);
+    const lines = faults.filter(({ rung, fix }) => rung !== "provider" && `${fix}` !== "belt recover").map(findingLine);
     if (lines.length === 0) throw error;
     throw new BeltError(error.code, error.message, { hint: [...lines, error.hint].join("\n"), cause: error });
   }

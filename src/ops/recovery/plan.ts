@@ -1,11 +1,11 @@
 import { isIP } from "node:net";
-import type { Finding } from "../../core/plan/planned.ts";
 import type { Action } from "../../core/run/approval.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { JournalState } from "../../state/journal/state.ts";
 import type { LocalSwarm } from "../../swarm/engine.ts";
 import { majorityOf } from "../../swarm/quorum.ts";
 import { BeltError } from "../../util/errors.ts";
+import type { FindingReport } from "../../util/finding.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames, subject } from "../../util/ranges/ranges.ts";
 
@@ -78,7 +78,7 @@ export interface Recovery {
   /** What is left to other commands, one line each. */
   readonly others: readonly string[];
   /** What the diagnosis has found on the machines that fail; absent if there are none. */
-  readonly findings?: readonly Finding[];
+  readonly findings?: readonly FindingReport[];
   /** About how long it takes, in seconds. */
   readonly seconds: number;
 }

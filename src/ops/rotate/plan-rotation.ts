@@ -2,6 +2,7 @@ import type { ClusterContext } from "../../core/context.ts";
 import { observeKnownNodes } from "../../core/observe/observe.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import { judgeChange } from "../../core/plan/guards.ts";
+import { blockerOf } from "../../core/plan/planned.ts";
 import { actionsOn } from "../../core/run/approval.ts";
 import { requireSshKey } from "../../state/keys/keys.ts";
 import type { KeyKind } from "../../state/keys/rotations.ts";
@@ -67,8 +68,7 @@ export async function planRotation(
       return { key, state: "due", what: intended.what };
     } catch (error) {
       if (signal.aborted || !isBeltError(error) || keysOf(request).length === 1) throw error;
-      const { code, message, hint } = error;
-      return { key, state: "refused", what: [message], refusal: { code, message, ...(hint && { hint }) } };
+      return { key, state: "refused", what: [error.message], refusal: blockerOf(error) };
     }
   };
   const steps = await Promise.all(keysOf(request).map(stepFor));

@@ -1,12 +1,14 @@
 import type { ClusterContext } from "../../core/context.ts";
-import type { Finding } from "../../core/plan/planned.ts";
 import { underLock } from "../../core/run/under-lock.ts";
+import type { FindingReport } from "../../util/finding.ts";
 import type { KeyStatus, RotationOutcome, RotationPlan, RotationRequest } from "./types.ts";
 
 /** Replacing a cluster's keys. */
 export interface Rotation {
   /** Each key with its age, and what is unfinished or outdated about them. Changes nothing. */
-  status(signal: AbortSignal): Promise<{ readonly keys: readonly KeyStatus[]; readonly findings: readonly Finding[] }>;
+  status(
+    signal: AbortSignal,
+  ): Promise<{ readonly keys: readonly KeyStatus[]; readonly findings: readonly FindingReport[] }>;
   /** Changes nothing. @throws BeltError the refusal, if none of the keys can be replaced; `usage.invalid` */
   plan(request: RotationRequest, signal: AbortSignal): Promise<RotationPlan>;
   /**

@@ -1,13 +1,14 @@
 import type { ClusterContext } from "../../core/context.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
-import type { Finding } from "../../core/plan/planned.ts";
 import { createdMs } from "../../pki/create-authority.ts";
 import { readCertificate } from "../../pki/fits.ts";
 import { authorityFile } from "../../state/keys/keys.ts";
 import { historyIn, type KeyKind, keyKinds, mergeHistories } from "../../state/keys/rotations.ts";
+import type { FindingReport } from "../../util/finding.ts";
 import { readTextIfThere } from "../../util/fs/files.ts";
 import { pemBlocks } from "../../util/text/pem.ts";
+import { conditionOf } from "../doctor/condition.ts";
 import { keyFindings } from "../doctor/keys.ts";
 import type { KeyStatus } from "./types.ts";
 
@@ -15,7 +16,7 @@ import type { KeyStatus } from "./types.ts";
 export async function keyStatus(
   context: ClusterContext,
   signal: AbortSignal,
-): Promise<{ readonly keys: readonly KeyStatus[]; readonly findings: readonly Finding[] }> {
+): Promise<{ readonly keys: readonly KeyStatus[]; readonly findings: readonly FindingReport[] }> {
   const { keyring, folder, journal } = context;
   const observed = await observe(context, true, signal, readingDeadlineMs);
   const swarm = observed.nodes && keyring.swarm;
@@ -58,5 +59,5 @@ export async function keyStatus(
       ...(last && { rotated: { at: last.at, by: last.by } }),
     };
   });
-  return { keys, findings: await keyFindings(context, observed) };
+  return { keys, findings: (await keyFindings(context, observed)).map(conditionOf) };
 }

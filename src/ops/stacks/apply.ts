@@ -35,7 +35,6 @@ import { findingText, refuseFindings } from "./compare/finding.ts";
 import { isSameNetwork } from "./compare/networks.ts";
 import { type Awaited, concludeSettled, converge, isSettled } from "./converge.ts";
 import { differences, fieldChanges, isRunTime, replacesTasks } from "./differences.ts";
-import { misfitText, refuseMisfits } from "./fit.ts";
 import { imageChanges } from "./history.ts";
 import { keepingStack } from "./lease.ts";
 import { stagesOf } from "./migrations.ts";
@@ -112,16 +111,14 @@ export async function applyStack(context: LiveCluster, request: Applying, signal
       );
     else await concludeSettled(context, applying, verdicts, signal);
   };
-  const { findings, misfits } = await compareStack(context, applying, signal);
-  refuseFindings(findings);
-  // A rollback is not refused for misfits: it restores as much as it can.
-  if (applying.restores === undefined) refuseMisfits(live.name, misfits, applying);
+  const findings = await compareStack(context, applying, signal);
+  refuseFindings(live.name, findings, applying);
   // A rollback leaves migrations alone, and has said so.
   const kept = keeps.filter((name) => applying.restores === undefined || !isJob(live.services.get(name)?.spec ?? {}));
   const left = `services that are no longer in the Compose files were kept: ${kept.join(", ")}; to remove them, deploy with --prune`;
   for (const message of [
     ...findings.map(findingText),
-    ...misfits.map(misfitText),
+
     ...(kept.length > 0 && !unselected ? [left] : []),
   ]) {
     emit(context, { event: "note", message });

@@ -2,13 +2,13 @@ import { emit, type LiveCluster } from "../../core/context.ts";
 import { openSwarm } from "../../core/observe/open-swarm.ts";
 import type { Outcome } from "../../state/result.ts";
 import { readStack, withConfigs } from "../../swarm/stacks/live.ts";
+import { reportOf } from "../../util/finding.ts";
 import { type Applying, applyStack } from "./apply.ts";
 import { askAhead, type Comparing, compareStack } from "./compare/compare.ts";
 import { Disks } from "./compare/disks.ts";
 import { findingText } from "./compare/finding.ts";
 import { convertStack, requireStackName } from "./compose/convert.ts";
 import { desiredStack } from "./desired.ts";
-import { misfitText } from "./fit.ts";
 import { requireUnleased } from "./lease.ts";
 import { diffOf, planStack, type StackPlan } from "./plan.ts";
 import { nodesRunning, sampler } from "./sample.ts";
@@ -34,13 +34,10 @@ export async function diffWithWarnings(
   comparing: Comparing,
   signal: AbortSignal,
 ): Promise<StackDiff> {
-  const { findings, misfits } = await compareStack(context, comparing, signal);
-  const refusals = [
-    ...findings.filter(({ refusal }) => refusal).map(findingText),
-    ...misfits.filter(({ isCertain }) => isCertain && comparing.restores === undefined).map(misfitText),
-  ];
-  const diff = diffOf(comparing.plan, [...findings.map(findingText), ...misfits.map(misfitText)]);
-  return refusals.length > 0 ? { ...diff, refusals } : diff;
+  const findings = await compareStack(context, comparing, signal);
+  const refusals = findings.filter(({ severity }) => severity === "problem").map(findingText);
+  const diff = { ...diffOf(comparing.plan, findings.map(findingText)), ...(refusals.length > 0 && { refusals }) };
+  return findings.length > 0 ? { ...diff, findings: findings.map(reportOf) } : diff;
 }
 
 /** Deploys a stack, and waits until its services have converged. */

@@ -16,26 +16,10 @@ import {
   valueAt,
 } from "../../swarm/stacks/spec.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
-import { BeltError } from "../../util/errors.ts";
-import { quoteArgument } from "../../util/process/shell.ts";
+import { belt, type Command, type Finding, finding, warning } from "../../util/finding.ts";
 import { compressNames, subject } from "../../util/ranges/ranges.ts";
-import { visibleLine } from "../../util/text/visible.ts";
 import { replacesTasks } from "./differences.ts";
 import type { StackPlan } from "./plan.ts";
-import type { Scope } from "./sample.ts";
-import type { StackOptions } from "./types.ts";
-
-/** Why a part of a stack will not work in this cluster. */
-export interface Misfit {
-  /** The name of a service or a network. */
-  readonly name: string;
-  /** What follows the name in a sentence. */
-  readonly cause: string;
-  /** Whole sentences. */
-  readonly fix: string;
-  /** Whether the deploy cannot succeed unless somebody changes the nodes. */
-  readonly isCertain: boolean;
-}
 
 interface Setting {
   readonly cluster: Pick<ClusterSpec, "machines" | "extras" | "firewall" | "balancer" | "swarm" | "watch">;
@@ -48,7 +32,7 @@ export async function misfitsOf(
   cluster: Setting["cluster"],
   { plan, managers }: { readonly plan: StackPlan; readonly managers: OpenSwarm },
   signal: AbortSignal,
-): Promise<readonly Misfit[]> {
+): Promise<readonly Finding[]> {
   const setting = { cluster, plan, nodes: managers.observed.nodes };
   const own = plan.writes.flatMap((write) => [...unplaced(setting, write), ...closedPorts(setting, write.spec)]);
   const expected = cluster.swarm.addressPools[0]?.size ?? usualSize;
@@ -58,29 +42,7 @@ export async function misfitsOf(
   return [...own, ...crowdedNetworks(setting, settings.subnetSize)];
 }
 
-/** A misfit as a warning. */
-export function misfitText({ name, cause, fix }: Misfit): string {
-  return visibleLine(`${name} ${cause}. ${fix}`);
-}
-
-/** @throws BeltError `stack.failed` if a service cannot get its node or its image, unless the caller has chosen how long to wait. */
-export function refuseMisfits(scope: Scope, misfits: readonly Misfit[], { graceMs, onFailure }: StackOptions): void {
-  const certain = misfits.filter(({ isCertain }) => isCertain);
-  if (certain.length === 0 || graceMs !== undefined) return;
-  for (const { name, cause } of certain)
-    onFailure?.({ service: name, task: name, node: undefined, cause: `it ${cause}`, lastLines: [] });
-  const lines = certain.map(({ name, cause }) => visibleLine(`${name} ${cause}`));
-  const fixes = [...new Set(certain.map(({ fix }) => fix))].join(" ");
-  const [title, verb] =
-    typeof scope === "string"
-      ? [`the stack ${scope}`, "deploy"]
-      : [certain.map(({ name }) => name).join(", "), "go ahead"];
-  throw new BeltError("stack.failed", [`${title} cannot work on these nodes`, ...lines].join("\n"), {
-    hint: `Nothing was changed. ${fixes} To ${verb} now and provide what is missing later, add --grace 30s.`,
-  });
-}
-
-function unplaced(setting: Setting, { spec, changed }: StackPlan["writes"][number]): readonly Misfit[] {
+function unplaced(setting: Setting, { spec, changed }: StackPlan["writes"][number]): readonly Finding[] {
   const { plan, nodes } = setting;
   const [name, replicas, need] = [nameOf(spec), replicasOf(spec), labelOf(spec, needsLabel)];
   if (replicas === 0) return [];
@@ -89,9 +51,9 @@ function unplaced(setting: Setting, { spec, changed }: StackPlan["writes"][numbe
   if (matching.some(isOpen)) {
     const left = nodes.filter((node) => replicas === undefined && node.availability === "drain" && fitsOn(spec, node));
     if (left.length === 0) return [];
-    const cause = `is global, but gets no task on drained nodes: ${subject(namesOf(left), "is", "are")} drained`;
+    const message = `${name} is global, but gets no task on drained nodes: ${subject(namesOf(left), "is", "are")} drained`;
     const fix = `If that is intended, exclude those nodes with a constraint. Otherwise: ${activation(left)}`;
-    return [{ name, cause, fix, isCertain: false }];
+    return [warning("placement.drained-nodes", name, message, fix)];
   }
   const held = matching.filter(({ status }) => status === "ready");
   const watchers = setting.cluster.watch?.machines ?? [];
@@ -102,16 +64,11 @@ function unplaced(setting: Setting, { spec, changed }: StackPlan["writes"][numbe
   const found = [...states].map(([state, some]) => `${subject(namesOf(some), "is", "are")} ${state}`).join(", ");
   const wanted = constraints.length === 0 ? "a node" : `a node with ${constraints.join(", ")}`;
   const loss = optionalReason(spec);
-  const cause = `needs ${wanted}, and ${found || "there is none"}${loss ? `; ${loss}` : ""}`;
-  if (isExpected(setting, constraints))
-    return [
-      {
-        name,
-        cause,
-        fix: "A matching machine is in the cluster file, but has not joined the swarm yet.",
-        isCertain: false,
-      },
-    ];
+  const message = `${name} needs ${wanted}, and ${found || "there is none"}${loss ? `; ${loss}` : ""}`;
+  if (isExpected(setting, constraints)) {
+    const fix = "A matching machine is in the cluster file, but has not joined the swarm yet.";
+    return [warning("placement.node-expected", name, message, fix)];
+  }
   const fix = chosen
     ? `To let ${machineNameOf(chosen)} take tasks, including tasks of other services, run "${activation([chosen])}".`
     : 'Compare its constraints with the nodes, which "belt status" lists.';
@@ -120,7 +77,8 @@ function unplaced(setting: Setting, { spec, changed }: StackPlan["writes"][numbe
     changed.length === 0 || replacesTasks(changed) || changed.some(({ path }) => path.includes(needsLabel));
   const mayCome = matching.some(({ availability }) => availability !== "drain");
   const isMoved = plan.nodesOf(name).some((node) => !fitsOn(spec, node));
-  return [{ name, cause, fix, isCertain: (needsNew || isMoved) && !mayCome && !loss }];
+  const severity = (needsNew || isMoved) && !mayCome && !loss ? "problem" : "warning";
+  return [finding(severity, "placement.no-node", name, message, fix)];
 }
 
 /** Whether the file has a machine for these constraints that is no node yet, such as a watcher's extra. */
@@ -141,12 +99,12 @@ function namesOf(nodes: readonly SwarmNode[]): readonly string[] {
   return nodes.map(machineNameOf);
 }
 
-function activation(nodes: readonly SwarmNode[]): string {
-  return `belt swarm activate ${quoteArgument(compressNames(namesOf(nodes)))}`;
+function activation(nodes: readonly SwarmNode[]): Command {
+  return belt("swarm activate", compressNames(namesOf(nodes)));
 }
 
 /** The routing mesh answers on every node, a port in host mode only where its task runs. */
-function closedPorts({ cluster, plan, nodes }: Setting, spec: RawObject): readonly Misfit[] {
+function closedPorts({ cluster, plan, nodes }: Setting, spec: RawObject): readonly Finding[] {
   const { firewall, balancer, machines } = cluster;
   if (!firewall) return [];
   // These are open to the balancer. Opening them to others would let clients go around it.
@@ -166,13 +124,13 @@ function closedPorts({ cluster, plan, nodes }: Setting, spec: RawObject): readon
     return [protocol === "tcp" ? port : `${port}/${protocol}`];
   });
   if (closed.length === 0) return [];
-  const cause = `publishes ${closed.join(", ")}, which the firewall does not open on its nodes`;
+  const message = `${nameOf(spec)} publishes ${closed.join(", ")}, which the firewall does not open on its nodes`;
   const fix = `To allow access from a network, add { ports: [${closed.join(", ")}], from: NETWORK } to firewall.publish, and run: belt up`;
-  return [{ name: nameOf(spec), cause, fix, isCertain: false }];
+  return [warning("stack.port-closed", nameOf(spec), message, fix)];
 }
 
 /** Each task has an address in an overlay network, and so has each node with a task, and each service unless it uses `dnsrr`. */
-function crowdedNetworks({ plan, nodes }: Setting, subnetSize: number): readonly Misfit[] {
+function crowdedNetworks({ plan, nodes }: Setting, subnetSize: number): readonly Finding[] {
   const open = nodes.filter(isOpen);
   return plan.creates.flatMap(({ kind, name, spec: network }) => {
     if (kind !== "network" || listAt(network, "IPAM", "Config").length > 0) return [];
@@ -185,8 +143,8 @@ function crowdedNetworks({ plan, nodes }: Setting, subnetSize: number): readonly
     const needed = tasks + Math.min(tasks, open.length) + virtual;
     if (needed <= roomIn(subnetSize)) return [];
     const size = 32 - Math.ceil(Math.log2(needed + 3));
-    const cause = `needs about ${needed} addresses for its tasks and their nodes, and a /${subnetSize} has ${roomIn(subnetSize)}`;
+    const message = `${name} needs about ${needed} addresses for its tasks and their nodes, and a /${subnetSize} has ${roomIn(subnetSize)}`;
     const fix = `Give the network a free subnet in the stack file: ipam: { config: [{ subnet: ADDRESS/${size} }] }`;
-    return [{ name, cause, fix, isCertain: false }];
+    return [warning("stack.network-full", name, message, fix)];
   });
 }

@@ -33,7 +33,6 @@ import { Disks } from "./compare/disks.ts";
 import { findingText, refuseFindings } from "./compare/finding.ts";
 import { type Awaited, converge, defaultTimeoutMs } from "./converge.ts";
 import { differences, fieldChanges } from "./differences.ts";
-import { misfitText, refuseMisfits } from "./fit.ts";
 import type { StackPlan } from "./plan.ts";
 import { runMigration } from "./run-migration.ts";
 import { nodesRunning, sampler } from "./sample.ts";
@@ -145,12 +144,11 @@ async function check(context: LiveCluster, request: Request, signal: AbortSignal
   const nodesOf = (name: string) => nodesRunning(before, managers.observed.nodes, name);
   const plan = planOf(context, { change, services, all, nodesOf });
   const comparing = { ...request, plan, managers, before, disks: new Disks(context, managers, signal) };
-  const { findings, misfits } = await compareStack(context, comparing, signal);
-  refuseFindings(findings);
-  refuseMisfits(names, misfits, request);
+  const findings = await compareStack(context, comparing, signal);
+  refuseFindings(names, findings, request);
   for (const message of plan.desired.services.flatMap((spec) => remarksOn(spec, change)))
     emit(context, { event: "note", message });
-  return { ...comparing, services, warnings: [...findings.map(findingText), ...misfits.map(misfitText)] };
+  return { ...comparing, services, warnings: findings.map(findingText) };
 }
 
 function refuse(message: string, hint: string): never {

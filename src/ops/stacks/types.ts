@@ -1,5 +1,6 @@
 import type { DataLossConsent } from "../../core/run/overrides.ts";
 import type { StackRevision } from "../../swarm/stacks/revisions.ts";
+import type { FindingReport } from "../../util/finding.ts";
 
 /** A stack, and the Compose files that describe it. */
 export interface StackFiles {
@@ -81,6 +82,8 @@ export interface StackDiff {
   readonly warnings: readonly string[];
   /** Those of the warnings for which a deploy is refused; absent if there are none. */
   readonly refusals?: readonly string[];
+  /** The findings behind the warnings, with their codes; absent if there are none. */
+  readonly findings?: readonly FindingReport[];
   readonly services: readonly ServiceChange[];
   /** The networks, secrets and configs to create. */
   readonly creates: readonly { readonly kind: "network" | "secret" | "config"; readonly name: string }[];

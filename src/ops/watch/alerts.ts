@@ -1,7 +1,6 @@
-import type { Finding } from "../../core/plan/planned.ts";
 import type { Ledger, Queued } from "../../core/shared/record.ts";
+import { type FindingReport, findingLine } from "../../util/finding.ts";
 import { randomHex } from "../../util/random.ts";
-import { findingLine } from "../doctor/ladder/fault.ts";
 import type { Alert } from "./alert-body.ts";
 
 /**
@@ -31,7 +30,7 @@ const most = { alerts: 100, characters: 4000, ageMs: 7 * 86_400_000 };
 const found = ". Found: ";
 
 /** The text of an alert with what the diagnosis has found. The alert about its end leaves that out. */
-export function withFindings(text: string, findings: readonly Finding[]): string {
+export function withFindings(text: string, findings: readonly FindingReport[]): string {
   return [text, ...findings.map(findingLine)].join(found);
 }
 

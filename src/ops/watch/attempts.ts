@@ -1,8 +1,8 @@
 import { answerDeadlineMs, type ClusterContext } from "../../core/context.ts";
 import { probeContainer } from "../../core/hosts/probe-container.ts";
-import type { Finding } from "../../core/plan/planned.ts";
 import type { Attempt, SharedRecord } from "../../core/shared/record.ts";
 import { messageOf } from "../../util/errors.ts";
+import type { FindingReport } from "../../util/finding.ts";
 import { randomHex } from "../../util/random.ts";
 import { type News, withFindings } from "./alerts.ts";
 import { isUp } from "./bookkeeping.ts";
@@ -29,7 +29,7 @@ export function isCreation(action: Attempt["action"]): boolean {
 export function begun(
   { attempts, tries }: SharedRecord,
   repair: Repair,
-  { by, faults }: { readonly by: string; readonly faults: readonly Finding[] },
+  { by, faults }: { readonly by: string; readonly faults: readonly FindingReport[] },
 ): Change {
   const { action, reason, desired } = repair;
   const counted = (name: string) => {
@@ -98,7 +98,7 @@ export function conclusionText({ name, attempt, failure, proof }: Conclusion): s
 interface Seen {
   readonly record: SharedRecord;
   readonly watched: readonly Watched[];
-  readonly faultsOf: (name: string) => readonly Finding[];
+  readonly faultsOf: (name: string) => readonly FindingReport[];
   readonly watcherId: string;
   readonly timers: Timers;
 }

@@ -2,13 +2,13 @@ import { type ClusterSpec, isNodeSpec, type NodeSpec, type WatchSpec } from "../
 import type { Observed } from "../../core/observe/observed.ts";
 import { looseNodes } from "../../core/plan/findings.ts";
 import { lostLabel, stoppedLabel } from "../../core/plan/owned-labels.ts";
-import type { Finding } from "../../core/plan/planned.ts";
 import type { Attempt, SharedRecord } from "../../core/shared/record.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineOf } from "../../swarm/identity.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { isMember } from "../../swarm/members.ts";
+import type { FindingReport } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { inNoSwarm } from "../doctor/ladder/fault.ts";
 import type { Timers } from "./timers.ts";
@@ -68,7 +68,7 @@ export interface Situation {
   /** Whether a node was seen without data, with all the tasks that it last ran. */
   readonly isEmpty: (node: SwarmNode) => boolean;
   /** What the diagnosis has last found on a machine. */
-  readonly faultsOf: (name: string) => readonly Finding[];
+  readonly faultsOf: (name: string) => readonly FindingReport[];
   /** Sentences about the backups of a lost machine's volumes. */
   readonly backupsOf?: (name: string) => string;
 }

@@ -1,13 +1,13 @@
 import type { ClusterSpec } from "../../config/types.ts";
 import type { ClusterContext } from "../../core/context.ts";
 import { type ObservedSwarm, observeSwarm } from "../../core/observe/observe.ts";
-import type { Finding } from "../../core/plan/planned.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import { underLock } from "../../core/run/under-lock.ts";
 import { readRecord, type SharedRecord } from "../../core/shared/record.ts";
 import type { ManagerApi } from "../../swarm/engine.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
+import type { FindingReport } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { begun, type Conclusion, concluded, conclusionText } from "./attempts.ts";
 import { namesOf, type Repair, verbs } from "./decide.ts";
@@ -21,7 +21,7 @@ import type { Workload } from "./scale.ts";
 export interface Turn {
   readonly context: ClusterContext;
   readonly manager: ManagerApi;
-  readonly faultsOf: (name: string) => readonly Finding[];
+  readonly faultsOf: (name: string) => readonly FindingReport[];
   /** Decides anew, on what is seen under the lock. */
   readonly decideAgain: (observed: ObservedSwarm, record: SharedRecord, signal: AbortSignal) => Promise<Again>;
 }

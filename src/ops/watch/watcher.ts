@@ -5,7 +5,6 @@ import { observedFrom } from "../../core/observe/observe.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import { querySwarm, readingDeadlineMs, type SwarmAnswer } from "../../core/observe/query-swarm.ts";
 import { stoppedLabel } from "../../core/plan/owned-labels.ts";
-import type { Finding } from "../../core/plan/planned.ts";
 import { healthLine, swarmHealth } from "../../core/plan/swarm-health.ts";
 import { learnHostKeys } from "../../core/shared/host-keys.ts";
 import { watcherIdOf } from "../../core/shared/older-watchers.ts";
@@ -17,10 +16,10 @@ import { machineNameOf } from "../../swarm/machine-name.ts";
 import { lockIn, swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
 import { noLongerNeeded } from "../../util/async/clock.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
+import { type FindingReport, findingLine, reportOf } from "../../util/finding.ts";
 import type { BackupPlace } from "../backup/store.ts";
 import type { Condition } from "../doctor/condition.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
-import { findingLine } from "../doctor/ladder/fault.ts";
 import { newsOf, type Wrong, withFindings } from "./alerts.ts";
 import { conclusionsOf, isCreation } from "./attempts.ts";
 import { settled, startedAgain, withFailure, withHeartbeat } from "./bookkeeping.ts";
@@ -107,7 +106,7 @@ export class Watcher implements AsyncDisposable {
   #manager = "";
   #nodeStates = "";
   /** The last diagnosis made while no manager answered, and its time. */
-  #outageDiagnosis = { atMs: Number.NEGATIVE_INFINITY, faults: [] as readonly Finding[] };
+  #outageDiagnosis = { atMs: Number.NEGATIVE_INFINITY, faults: [] as readonly FindingReport[] };
   #roundMs = 0;
   /** For `once`: whether a repair was made, and whether its result is still pending. */
   #progress = { hasRepaired: false, isAwaiting: false };
@@ -334,7 +333,7 @@ export class Watcher implements AsyncDisposable {
     const observed = { ...seen, swarmError: why, trouble, swarmKnown: true };
     const nowMs = context.deps.clock.elapsed();
     if (nowMs - this.#outageDiagnosis.atMs >= everyMs.provider)
-      this.#outageDiagnosis = { atMs: nowMs, faults: await diagnose(context, observed, [], signal) };
+      this.#outageDiagnosis = { atMs: nowMs, faults: (await diagnose(context, observed, [], signal)).map(reportOf) };
     return withFindings(healthLine(swarmHealth(observed)) ?? why, this.#outageDiagnosis.faults);
   }
 
@@ -343,7 +342,7 @@ export class Watcher implements AsyncDisposable {
     return this.#survey.conditions.filter(({ rung }) => rung !== undefined && rung !== "provider");
   }
 
-  readonly #faultsOf = (name: string): readonly Finding[] =>
+  readonly #faultsOf = (name: string): readonly FindingReport[] =>
     this.#faults.filter(({ machines }) => machines?.includes(name));
 
   /** Reports a round that failed or could not observe the swarm. Nothing is repaired, and no other alert is resolved. */

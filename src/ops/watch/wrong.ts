@@ -1,10 +1,9 @@
 import { movedIn, type Placements } from "../../core/data/homes.ts";
-import type { Finding } from "../../core/plan/planned.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { digest } from "../../util/digest.ts";
+import { type FindingReport, findingLine } from "../../util/finding.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import type { Condition } from "../doctor/condition.ts";
-import { findingLine } from "../doctor/ladder/fault.ts";
 import { subjectOf, type Wrong, withFindings } from "./alerts.ts";
 import type { Decision } from "./decide.ts";
 import type { Timers } from "./timers.ts";
@@ -15,7 +14,7 @@ export const alertAfterMs = 120_000;
 /** What a round knows beside its decision. */
 interface Known {
   readonly health: readonly Condition[];
-  readonly faultsOf: (name: string) => readonly Finding[];
+  readonly faultsOf: (name: string) => readonly FindingReport[];
   /** Why the provider's list is old; empty if it is not. */
   readonly listError: string;
   /** Why no repair is made although nobody is changing the cluster; empty if one may be. */

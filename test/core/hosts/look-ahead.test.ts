@@ -173,8 +173,13 @@ it.each<[string, Said & { readonly option?: string }, Said, string, string]>([
   ],
 ])("names what is in the way: %s", async (_, host, configuration, what, fix) => {
   const { obstacles } = await look(host, configuration);
-  expect(obstacles).toEqual([
-    { kind: "problem", name: "node1", what: expect.stringContaining(what), fix: expect.stringContaining(fix) },
+  expect(obstacles).toMatchObject([
+    {
+      severity: "problem",
+      subject: "node1",
+      message: expect.stringContaining(what),
+      fix: expect.stringContaining(fix),
+    },
   ]);
 });
 
@@ -194,7 +199,7 @@ it.each<[string, Said, Said]>([
 it("tells every obstacle, each once", async () => {
   const old = { ...running, dockerd: "Docker version 19.03.1, build 1" };
   const { obstacles } = await look(old, { ...packaged, daemonJson: base64('{"live-restore":true}') });
-  expect(obstacles.map(({ what }) => what)).toEqual([
+  expect(obstacles.map(({ message }) => message)).toEqual([
     expect.stringContaining("a swarm needs"),
     expect.stringContaining("live-restore is true, which swarm mode does not support"),
   ]);
@@ -224,9 +229,10 @@ it("knows a copied host by its machine ID", () => {
   ] as const;
   expect(said.flatMap(([name, id]) => copies.note(name, id) ?? [])).toEqual([
     {
-      kind: "warning",
-      name: "box3",
-      what: expect.stringContaining("the same /etc/machine-id as box1, "),
+      code: "host.same-machine-id",
+      severity: "warning",
+      subject: "box3",
+      message: expect.stringContaining("the same /etc/machine-id as box1, "),
       fix: expect.stringContaining("sudo systemd-machine-id-setup"),
     },
   ]);

@@ -21,6 +21,9 @@ test("later machines get the image that the cluster was made with, until its fil
   expect(changes[0]?.reason).toContain("with release-1");
   expect(findings).toContainEqual({
     kind: "advice",
+    code: "provider.advice",
+    severity: "advice",
+    subject: "world",
     name: "world",
     what: "new machines get the image release-1, which the cluster was created with; the current default is release-2",
     fix: "to switch, set image: release-2 for a group, or in the world block for all machines",

@@ -71,7 +71,9 @@ describe("the ingress network", () => {
 
   it("of a swarm that exists is a warning once its nodes leave no address for a service", () => {
     expect(ingressFindings(specOf(252), 24)).toEqual([]);
-    expect(ingressFindings(specOf(253), 24)).toMatchObject([{ kind: "warning", fix: expect.stringContaining("/23") }]);
+    expect(ingressFindings(specOf(253), 24)).toMatchObject([
+      { severity: "warning", fix: expect.stringContaining("/23") },
+    ]);
   });
 });
 

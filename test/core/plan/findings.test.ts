@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import type { MachineView, Observed } from "../../../src/core/observe/observed.ts";
 import { findingsOf } from "../../../src/core/plan/findings.ts";
 import type { SwarmNode } from "../../../src/swarm/engine.ts";
+import { reportOf } from "../../../src/util/finding.ts";
 import { aMachine, aMachineSpec, aNode, aSpec } from "../../support/world.ts";
 
 const linked = { "belt.machine": "m-node1", "belt.availability": "active" };
@@ -17,7 +18,9 @@ function found(views: readonly MachineView[], loose: readonly SwarmNode[] = []):
   const wanted = new Map([["node1", { image: "debian-13", size: "", region: "" }]]);
   const nodes = [...views.flatMap(({ node }) => node ?? []), ...loose];
   const observed: Observed = { machines: views, nodes, swarmError: undefined, wanted };
-  return findingsOf(aSpec([aMachineSpec("node1")]), observed).map(({ kind, name, fix }) => `${kind} ${name}: ${fix}`);
+  return findingsOf(aSpec([aMachineSpec("node1")]), observed)
+    .map(reportOf)
+    .map(({ kind, name, fix }) => `${kind} ${name}: ${fix}`);
 }
 
 describe("what does not fit", () => {
@@ -93,7 +96,7 @@ describe("what does not fit", () => {
       swarmError: undefined,
       copies: new Map([["m-node2", "n-node1"]]),
     };
-    expect(findingsOf(aSpec([aMachineSpec("node1"), aMachineSpec("node2")]), observed)).toEqual([
+    expect(findingsOf(aSpec([aMachineSpec("node1"), aMachineSpec("node2")]), observed).map(reportOf)).toMatchObject([
       {
         kind: "copy",
         name: "node2",
@@ -112,7 +115,7 @@ describe("what does not fit", () => {
   it("is also what nothing closes to the world, on hosts whose firewall beltkit would keep", () => {
     const fitting = view("node1", aNode("node1", { labels: linked }));
     const observed: Observed = { machines: [fitting], nodes: [], swarmError: undefined, walled: new Set(["local"]) };
-    expect(findingsOf(aSpec([aMachineSpec("node1")]), observed)).toEqual([
+    expect(findingsOf(aSpec([aMachineSpec("node1")]), observed).map(reportOf)).toMatchObject([
       {
         kind: "exposed",
         name: "node1",
@@ -132,7 +135,7 @@ describe("what does not fit", () => {
       { provider: "local", problem: { message: '"9tb" is no size', hint: "Write 1gb." } },
     ];
     const observed: Observed = { machines: [fitting], nodes: [], swarmError: undefined, requirements };
-    expect(findingsOf(aSpec([aMachineSpec("node1")]), observed)).toEqual([
+    expect(findingsOf(aSpec([aMachineSpec("node1")]), observed).map(reportOf)).toMatchObject([
       {
         kind: "requirement",
         name: "local",
@@ -158,12 +161,12 @@ describe("what does not fit", () => {
     const seen = view("node1", aNode("node1", { labels: linked, engineVersion: "26.1.5+dfsg1" }));
     const observed: Observed = { machines: [seen], nodes: [], swarmError: undefined };
     const engine = { version, install: "auto", api: "members", daemon: {}, mirrors: [] } as const;
-    const findings = findingsOf(aSpec([aMachineSpec("node1")], { engine }), observed);
+    const findings = findingsOf(aSpec([aMachineSpec("node1")], { engine }), observed).map(reportOf);
     expect(findings.map(({ what, fix }) => `${what}; ${fix}`)).toEqual(expected);
   });
 
   it("calls no machine an orphan while the swarm does not answer", () => {
     const observed: Observed = { machines: [view("node1")], nodes: undefined, swarmError: "no manager answers" };
-    expect(findingsOf(aSpec([aMachineSpec("node1")]), observed)).toEqual([]);
+    expect(findingsOf(aSpec([aMachineSpec("node1")]), observed).map(reportOf)).toEqual([]);
   });
 });

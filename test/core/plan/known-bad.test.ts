@@ -13,6 +13,7 @@ import {
   wayOut,
 } from "../../../src/core/plan/known-bad.ts";
 import type { Change } from "../../../src/core/plan/planned.ts";
+import { reportOf } from "../../../src/util/finding.ts";
 import { aNode, aSpec } from "../../support/world.ts";
 
 const { engine } = aSpec([]);
@@ -72,8 +73,10 @@ describe("an engine that is known to break swarms", () => {
       node,
     } as const;
     const observed = { machines: [view], nodes: [node], swarmError: undefined };
-    expect(badEngineFindings({ engine }, observed)).toMatchObject([{ name: "node1", fix: "belt upgrade engine" }]);
-    expect(badEngineFindings({ engine: { ...engine, version: "28.2" } }, observed)).toMatchObject([
+    expect(badEngineFindings({ engine }, observed).map(reportOf)).toMatchObject([
+      { name: "node1", fix: "belt upgrade engine" },
+    ]);
+    expect(badEngineFindings({ engine: { ...engine, version: "28.2" } }, observed).map(reportOf)).toMatchObject([
       { kind: "advice", name: "docker", fix: "set engine.version to 28.3.0" },
     ]);
   });
@@ -118,6 +121,6 @@ describe("the table of faults", () => {
     ["29.8.0", { version: "29.8.0" }, "belt cluster update engine.version=29.10.1"],
   ])("leads from %s with %j forwards", (version, file, command) => {
     const fault = faultOf(version, "refused") ?? faultOf(version, "snapshots");
-    expect(wayOut({ ...engine, install: "auto", ...file }, fault)).toBe(command);
+    expect(String(wayOut({ ...engine, install: "auto", ...file }, fault))).toBe(command);
   });
 });

@@ -3,6 +3,7 @@ import type { SwarmSpec } from "../../../src/config/types.ts";
 import { findingsOf } from "../../../src/core/plan/findings.ts";
 import { plan } from "../../../src/core/plan/plan.ts";
 import type { SwarmSettings } from "../../../src/swarm/engine.ts";
+import { reportOf } from "../../../src/util/finding.ts";
 import { SimulatedEngine, SimulatedSwarm } from "../../support/swarm/direct.ts";
 import { aSpec } from "../../support/world.ts";
 
@@ -50,6 +51,8 @@ it.each<[string, Partial<SwarmSpec>, Partial<SwarmSettings>, readonly string[]]>
   const observed = { machines: [], nodes: [], swarmError: undefined, swarm: { ...usual, ...actual } };
   expect([
     ...plan(spec, observed).map(({ action, machine, reason }) => `${action} ${machine}: ${reason}`),
-    ...findingsOf(spec, observed).map(({ kind, name, what, fix }) => `${kind} ${name}: ${what}; ${fix}`),
+    ...findingsOf(spec, observed)
+      .map(reportOf)
+      .map(({ kind, name, what, fix }) => `${kind} ${name}: ${what}; ${fix}`),
   ]).toEqual(expected);
 });

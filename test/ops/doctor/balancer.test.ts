@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { type BalancerStatus, balancerConditions, type TargetStatus } from "../../../src/ops/doctor/balancer.ts";
+import { type BalancerStatus, balancerFindings, type TargetStatus } from "../../../src/ops/doctor/balancer.ts";
+import { reportOf } from "../../../src/util/finding.ts";
 import { aView, observed } from "../../cli/fakes.ts";
 import { aMachineSpec, aSpec } from "../../support/world.ts";
 
@@ -30,7 +31,7 @@ describe("the conditions of a balancer", () => {
     [{ kind: "missing" }, "problem: the balancer of the cluster file does not exist"],
     [{ kind: "unknown", why: "no answer" }, "unknown: the state of the balancer is unknown: no answer"],
   ])("in case %#", (status, ...expected) => {
-    const conditions = balancerConditions({ spec }, status, observed(names.map((name) => aView(name))));
+    const conditions = balancerFindings({ spec }, status, observed(names.map((name) => aView(name)))).map(reportOf);
     expect(conditions.map(({ kind, what }) => `${kind}: ${what}`)).toEqual(expected);
   });
 });

@@ -3,6 +3,7 @@ import { judgeExpiries } from "../../../src/core/hosts/certificate-expiry.ts";
 import { disksIn, judgeDisks } from "../../../src/core/hosts/disks.ts";
 import { linkFaults } from "../../../src/ops/doctor/ladder/containers.ts";
 import { judgeClocks } from "../../../src/ops/doctor/machine-findings.ts";
+import { reportOf } from "../../../src/util/finding.ts";
 import { thisHost } from "../../../src/util/process/this-host.ts";
 
 const dayMs = 86_400_000;
@@ -19,7 +20,11 @@ it.each([
   ["manager", -1, 90, "problem: belt recover"],
 ])("judges the certificate of %s with %d of %d days left", (of, left, life, expected) => {
   const expiry = { of, machine: "n1", operator: "ann", endMs: left * dayMs, lifeMs: life * dayMs };
-  expect(judgeExpiries([expiry], 0).map(({ kind, fix }) => `${kind}: ${fix}`)[0]).toBe(expected);
+  expect(
+    judgeExpiries([expiry], 0)
+      .map(reportOf)
+      .map(({ kind, fix }) => `${kind}: ${fix}`)[0],
+  ).toBe(expected);
 });
 
 it.each([
@@ -30,14 +35,18 @@ it.each([
   ["1000 1000 65536 3 /", ["problem"]],
   ["", ["unknown"]],
 ])("judges the disk %j, once", (line, kinds) => {
-  expect(judgeDisks("n1", disksIn(new Map([["disk", [line, line]]]))).map(({ kind }) => kind)).toEqual(kinds);
+  expect(
+    judgeDisks("n1", disksIn(new Map([["disk", [line, line]]])))
+      .map(reportOf)
+      .map(({ kind }) => kind),
+  ).toEqual(kinds);
 });
 
 it("blames the clock that differs from the others, and no slow connection", () => {
   const judged = (...spans: number[][]) =>
-    judgeClocks(
-      spans.map(([leastMs, mostMs = leastMs], index) => ({ name: `n${index}`, clock: { leastMs, mostMs } })),
-    ).map(({ kind, machines }) => `${kind} ${machines}`);
+    judgeClocks(spans.map(([leastMs, mostMs = leastMs], index) => ({ name: `n${index}`, clock: { leastMs, mostMs } })))
+      .map(reportOf)
+      .map(({ kind, machines }) => `${kind} ${machines}`);
   expect(judged([60_000], [60_100], [0])).toEqual(["warning n2"]);
   expect(judged([-600_000], [0])).toEqual(["problem n0"]);
   expect(judged([60_000], [60_100])).toEqual([]);
@@ -46,10 +55,10 @@ it("blames the clock that differs from the others, and no slow connection", () =
 
 it("tells a dead overlay from a narrow one, and offers old engines no setting that they lack", () => {
   const link = { from: "a", to: "b", mtu: 1450, resolves: true };
-  expect(linkFaults([{ ...link, largest: 0 }], true)).toMatchObject([
+  expect(linkFaults([{ ...link, largest: 0 }], true).map(reportOf)).toMatchObject([
     { what: expect.stringContaining("pass no traffic") },
   ]);
-  expect(linkFaults([{ ...link, largest: 1350 }], false)).toMatchObject([
+  expect(linkFaults([{ ...link, largest: 1350 }], false).map(reportOf)).toMatchObject([
     { fix: expect.stringMatching(/--opt .*mtu=1400$/) },
   ]);
 });

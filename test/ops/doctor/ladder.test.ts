@@ -4,6 +4,7 @@ import { lastResort } from "../../../src/ops/doctor/ladder/last-resort.ts";
 import { judgeOutside } from "../../../src/ops/doctor/ladder/outside.ts";
 import { judgePaths } from "../../../src/ops/doctor/ladder/paths.ts";
 import { BeltError } from "../../../src/util/errors.ts";
+import { reportOf } from "../../../src/util/finding.ts";
 
 describe("a closed path", () => {
   const path = {
@@ -21,9 +22,9 @@ describe("a closed path", () => {
     ways: new Map(way ? ["10.0.0.1", "10.0.0.2"].map((address) => [address, way]) : []),
   });
   const judged = (a, b, hasFirewall = false) =>
-    judgePaths([path], (name) => traceOf(name === "a" ? a : b), hasFirewall).map(
-      ({ cause, fix }) => `${cause} | ${fix}`,
-    );
+    judgePaths([path], (name) => traceOf(name === "a" ? a : b), hasFirewall)
+      .map(reportOf)
+      .map(({ cause, fix }) => `${cause} | ${fix}`);
   const sent = { saw: ["sent"], filters: ["iptables filter"] };
   const arrived = (...filters) => ({ saw: ["arrived"], filters });
 
@@ -101,7 +102,7 @@ it.each([
     hasPower: true,
     waitedMs,
   };
-  const { kind, rung, fix } = judgeSilence({ name: "n1", machine: { port: 22 }, ...evidence });
+  const { kind, rung, fix } = reportOf(judgeSilence({ name: "n1", machine: { port: 22 }, ...evidence }));
   expect(`${kind} ${rung} ${fix}`).toContain(expected);
 });
 
@@ -109,7 +110,9 @@ it("finds no way out for the containers of a single node only if its settings ru
   const judged = (fields) =>
     judgeOutside("n1", undefined, new Map(Object.entries(fields).map(([key, value]) => [key, [value]])));
   expect(judged({ forward: "1", masquerades: "yes", off: "iptables" })).toBeUndefined();
-  expect(judged({ forward: "1", off: "iptables" })?.fix).toBe("belt cluster update engine.daemon.iptables=true");
+  expect(judged({ forward: "1", off: "iptables" })?.fix?.toString()).toBe(
+    "belt cluster update engine.daemon.iptables=true",
+  );
   expect(judged({ forward: "0", masquerades: "yes" })).toMatchObject({ cause: "net.ipv4.ip_forward is 0", byUp: true });
 });
 
@@ -126,6 +129,6 @@ it.each([
   };
   const nodes = [node, { ...node, name: "mg2", hasJustStarted }];
   const around = { nodes, paths: [], narrow: new Map(), observed: { machines: [] } };
-  const [{ kind, fix }] = lastResort([{ node, symptom: "mg1 does not answer swarm requests" }], around);
+  const [{ kind, fix }] = lastResort([{ node, symptom: "mg1 does not answer swarm requests" }], around).map(reportOf);
   expect(`${kind} ${fix}`).toBe(expected);
 });

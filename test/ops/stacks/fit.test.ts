@@ -1,5 +1,6 @@
 import { describe, expect, it, vi } from "vitest";
-import { misfitsOf, refuseMisfits } from "../../../src/ops/stacks/fit.ts";
+import { refuseFindings } from "../../../src/ops/stacks/compare/finding.ts";
+import { misfitsOf } from "../../../src/ops/stacks/fit.ts";
 import { readyNode } from "../../support/swarm/api.ts";
 
 const node = (name: string, change = {}) => ({
@@ -62,7 +63,9 @@ describe("a service without a node", () => {
       "there is none",
     ],
   ])("is certain to fail if %s", async (_, spec, setting, cause) => {
-    expect(await check(spec, setting)).toMatchObject([{ isCertain: true, cause: expect.stringContaining(cause) }]);
+    expect(await check(spec, setting)).toMatchObject([
+      { severity: "problem", message: expect.stringContaining(cause) },
+    ]);
   });
 
   it.each([
@@ -72,7 +75,7 @@ describe("a service without a node", () => {
     ["its node is down", service([]), { nodes: [node("node1", { status: "down" })] }],
     ["its update starts no task", service(onManager), { changed: [{ path: "Labels.team" }] }],
   ])("is only a warning if %s", async (_, spec, setting) => {
-    expect(await check(spec, setting)).toMatchObject([{ isCertain: false }]);
+    expect(await check(spec, setting)).toMatchObject([{ severity: "warning" }]);
   });
 
   it.each([
@@ -88,13 +91,14 @@ describe("a service without a node", () => {
     expect((await check(service(onManager), setting))[0].fix).toContain("belt swarm activate mg2");
   });
 
-  it("is reported like a failure, unless the caller has chosen how long to wait", async () => {
+  it("is reported like a failure", async () => {
     const [misfits, onFailure] = [await check(gpu), vi.fn()];
-    refuseMisfits("shop", misfits, { graceMs: 30_000, onFailure });
-    expect(() => refuseMisfits("shop", misfits, { onFailure })).toThrow(
+    expect(() => refuseFindings("shop", misfits, { onFailure })).toThrow(
       expect.objectContaining({ code: "stack.failed" }),
     );
-    expect(onFailure.mock.calls).toMatchObject([[{ service: "web" }]]);
+    expect(onFailure.mock.calls).toMatchObject([
+      [{ service: "web", cause: expect.stringMatching(/^it needs a node/) }],
+    ]);
   });
 });
 
@@ -133,7 +137,7 @@ it("a network for a task on each of 2,300 nodes needs more than a /20, or a subn
   const within = (subnetSize: number, spec = {}) =>
     check(service([], global), { nodes, subnetSize, creates: [{ kind: "network", name: "net", spec }] });
   expect(await within(20)).toMatchObject([
-    { name: "net", isCertain: false, fix: expect.stringContaining("ADDRESS/19") },
+    { subject: "net", severity: "warning", fix: expect.stringContaining("ADDRESS/19") },
   ]);
   expect(await within(19)).toEqual([]);
   expect(await within(20, { IPAM: { Config: [{ Subnet: "10.64.0.0/19" }] } })).toEqual([]);

@@ -1,5 +1,5 @@
-import { findingLine } from "../../../ops/doctor/ladder/fault.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { findingLine } from "../../../util/finding.ts";
 import { dryRun } from "../../arguments/options.ts";
 import { ageText } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";

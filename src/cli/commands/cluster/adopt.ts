@@ -1,8 +1,10 @@
 import { clusterFile } from "../../../api/target.ts";
 import type { Description, InspectedHost } from "../../../api/workspace.ts";
 import type { HostReport } from "../../../core/hosts/adopt/probe-hosts.ts";
-import type { Blocker, Finding } from "../../../core/plan/planned.ts";
+import type { Blocker } from "../../../core/plan/planned.ts";
+import { blockerOf } from "../../../core/plan/planned.ts";
 import { isBeltError } from "../../../util/errors.ts";
+import { findingLine } from "../../../util/finding.ts";
 import { count } from "../../arguments/units.ts";
 import { exactlyOne } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
@@ -93,7 +95,7 @@ async function blockersFor(
   } catch (error) {
     context.signal.throwIfAborted();
     if (!isBeltError(error)) throw error;
-    return [{ code: error.code, message: error.message }]; // `up` would fail there too; the hosts' reports still count
+    return [blockerOf(error)]; // `up` would fail there too; the hosts' reports still count
   }
 }
 
@@ -137,23 +139,21 @@ export function hostText(report: HostReport): string {
     ...(report.restart ? [`  would restart Docker Engine, which stops ${containers(report.restart.stops)}`] : []),
     `  unchanged: ${stays(report)}`,
     ...remarksOn(report).map((remark) => `  note: ${remark}`),
-    ...report.obstacles.map((obstacle) => `  problem: ${obstacleText(obstacle)}`),
+    ...report.obstacles.map((obstacle) => `  problem: ${findingLine(obstacle)}`),
   ];
   return lines.map((line) => `${line}\n`).join("");
 }
 
 /** The same as the JSON document of `belt adopt --json`. */
 export function hostJson(report: HostReport): Readonly<Record<string, unknown>> {
-  const { warnings: _, ...rest } = report;
-  return { ...rest, obstacles: report.obstacles.map(obstacleText), remarks: remarksOn(report) };
+  const { warnings, obstacles, ...rest } = report;
+  const findings = [...obstacles, ...warnings];
+  const texts = obstacles.map(({ what, fix }) => (fix === undefined ? what : `${what} (${fix})`));
+  return { ...rest, obstacles: texts, remarks: remarksOn(report), findings };
 }
 
 function remarksOn({ remarks, warnings }: HostReport): readonly string[] {
-  return [...remarks, ...warnings.map(({ what, fix }) => `${what}; ${fix}`)];
-}
-
-function obstacleText({ what, fix }: Finding): string {
-  return fix === undefined ? what : `${what} (${fix})`;
+  return [...remarks, ...warnings.map(findingLine)];
 }
 
 function aboutHost({ system, architecture, engine, containers: running, swarm }: HostReport): string {

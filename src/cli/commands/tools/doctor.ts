@@ -1,5 +1,5 @@
-import type { Finding } from "../../../core/plan/planned.ts";
 import { isBeltError, messageOf } from "../../../util/errors.ts";
+import { type FindingReport, problem, reportOf, unknown, warning } from "../../../util/finding.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
@@ -33,7 +33,7 @@ export const doctor: CliCommand = {
 };
 
 /** The warnings about the cluster that is meant here; none if there is no cluster. */
-async function checkCluster(context: CliContext): Promise<readonly Finding[]> {
+async function checkCluster(context: CliContext): Promise<readonly FindingReport[]> {
   try {
     await using cluster = await openCluster(context, context.globals.json ? undefined : notesTo(context));
     const look = () => cluster.observe({ swarm: true }, context.signal);
@@ -50,17 +50,17 @@ async function checkCluster(context: CliContext): Promise<readonly Finding[]> {
     );
     const name = `cluster ${cluster.name}`;
     return [
-      ...warnings.map((what) => ({ kind: "warning", name, what }) as const),
-      ...blockers.map(
-        (one) => ({ kind: "warning", name, what: refusalText(one), ...(one.hint && { fix: one.hint }) }) as const,
-      ),
+      ...warnings.map((what) => reportOf(warning("cluster.at-risk", name, what))),
+      ...blockers.map((one) => reportOf(warning(one.code, name, refusalText(one), one.hint))),
       ...damages.map(
-        ({ what, fix, isUnknown }) => ({ kind: isUnknown ? "unknown" : "problem", name, what, fix }) as const,
+        ({ isUnknown, ...one }): FindingReport => ({ ...one, kind: isUnknown ? "unknown" : "problem", name }),
       ),
       // A service in trouble is no fault of the swarm, so the exit code stays.
       ...[
         ...examined,
-        ...conditions.map((one): Finding => ({ ...one, name, kind: one.kind === "unknown" ? "unknown" : "warning" })),
+        ...conditions.map(
+          (one): FindingReport => ({ ...one, name, kind: one.kind === "unknown" ? "unknown" : "warning" }),
+        ),
       ]
         .filter(({ what }) => !warnings.some((warning) => warning.startsWith(what))) // both name the engines' faults
         .map((one) => (one.fix === undefined ? one : { ...one, fix: forCluster(one.fix, context.globals.cluster) })),
@@ -70,20 +70,20 @@ async function checkCluster(context: CliContext): Promise<readonly Finding[]> {
     if (isBeltError(error, "usage.no-cluster")) return [];
     if (isBeltError(error, "spec.invalid")) {
       const fix = "Correct the file, then run belt doctor again: the cluster was not examined.";
-      return [{ kind: "problem", name: "cluster", what: error.message, fix }];
+      return [reportOf(problem(error.code, "cluster", error.message, fix))];
     }
-    return [{ kind: "unknown", name: "cluster", what: messageOf(error) }];
+    return [reportOf(unknown("cluster.unknown", "cluster", messageOf(error)))];
   }
 }
 
 /** A finding as the JSON document has it. */
-function asJson({ name, kind, what, fix, machines, rung, measured, cause, byUp, byHand }: Finding) {
-  return { check: name, state: kind, found: what, next: fix, machines, rung, measured, cause, byUp, byHand };
+function asJson({ name, kind, what, fix, ...rest }: FindingReport) {
+  return { check: name, state: kind, found: what, next: fix, ...rest };
 }
 
-const colors: Partial<Record<Finding["kind"], Style>> = { ok: "green", problem: "red", unknown: "cyan" };
+const colors: Partial<Record<FindingReport["kind"], Style>> = { ok: "green", problem: "red", unknown: "cyan" };
 
-function report(findings: readonly Finding[], paint: Paint, width = Number.POSITIVE_INFINITY): string {
+function report(findings: readonly FindingReport[], paint: Paint, width = Number.POSITIVE_INFINITY): string {
   const longest = Math.max(...findings.map(({ name }) => name.length));
   const indent = longest + 11;
   const lines = findings.flatMap(({ kind, name, what, fix }) => {
@@ -92,7 +92,7 @@ function report(findings: readonly Finding[], paint: Paint, width = Number.POSIT
     // A command that is broken into lines cannot be pasted.
     return fix === undefined ? [line] : [line, `${" ".repeat(indent)}next: ${fix}`];
   });
-  const of = (kind: Finding["kind"]): number => findings.filter((finding) => finding.kind === kind).length;
+  const of = (kind: FindingReport["kind"]): number => findings.filter((finding) => finding.kind === kind).length;
   const counts = `${count(of("problem"), "problem")}, ${count(of("warning"), "warning")}, ${of("unknown")} unknown.`;
   return `${[...lines, counts].join("\n")}\n`;
 }

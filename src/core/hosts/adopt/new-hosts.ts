@@ -3,14 +3,13 @@ import type { MachineSpec } from "../../../config/types.ts";
 import type { Machine } from "../../../providers/provider.ts";
 import type { Connection } from "../../../ssh/connection.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
-import { BeltError, isBeltError } from "../../../util/errors.ts";
+import { isBeltError } from "../../../util/errors.ts";
+import { type Finding, type FindingReport, problemOf, refusal, reportOf } from "../../../util/finding.ts";
 import type { ClusterContext } from "../../context.ts";
 import type { Observed } from "../../observe/observed.ts";
 import { poolsForNew } from "../../plan/address-pools.ts";
 import { surroundingsOf } from "../../plan/bridge-pools.ts";
-import type { Finding } from "../../plan/planned.ts";
 import { CopiedHosts } from "../copied-hosts.ts";
-import { problemOf } from "../preview.ts";
 import type { HostReading } from "../read-ahead.ts";
 import { dataPathPortOf, otherHostsIn } from "../run-steps.ts";
 import { firewall } from "../steps/firewall.ts";
@@ -23,7 +22,7 @@ const concurrency = 16;
 /** What existing hosts tell before `up` adopts them. */
 export interface NewHosts {
   /** Why `up` could not adopt them, and what may not work if it does. */
-  readonly findings: readonly Finding[];
+  readonly findings: readonly FindingReport[];
   readonly filtered: NonNullable<Observed["filtered"]>;
   /** Those whose running engine would be restarted. */
   readonly restarting: readonly string[];
@@ -49,15 +48,15 @@ export async function probeNewHosts(
   );
   signal.throwIfAborted();
   const reports = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
-  const ofHosts = results.flatMap((result, index): readonly Finding[] => {
+  const ofHosts = results.flatMap((result, index): readonly FindingReport[] => {
     if (result.status === "fulfilled") return [...result.value.obstacles, ...result.value.warnings];
     if (!isBeltError(result.reason)) throw result.reason;
-    return [problemOf(hosts[index]?.name ?? "", result.reason)];
+    return [reportOf(problemOf(hosts[index]?.name ?? "", result.reason))];
   });
   const copies = new CopiedHosts();
   const ofCopies = reports.flatMap(({ name, machineId }) => copies.note(name, machineId) ?? []);
   return {
-    findings: [...ofHosts, ...poolProblems(context, reports), ...ofCopies],
+    findings: [...ofHosts, ...[...poolProblems(context, reports), ...ofCopies].map(reportOf)],
     filtered: new Map(reports.map(({ name, isFiltered }) => [name, isFiltered])),
     restarting: reports.filter(({ restart }) => restart).map(({ name }) => name),
   };
@@ -89,9 +88,7 @@ export async function requireFitting(
   const problems = [...obstacles, ...poolProblems(context, [seen])];
   const outside = engine?.swarm.state === "inactive" ? engine?.swarm : undefined;
   if (problems.length === 0) return { facts, answers, outside };
-  throw new BeltError("host.unfit", problems.map(({ what }) => what).join("; "), {
-    hint: problems.flatMap(({ fix }) => fix ?? []).join("; "),
-  });
+  throw refusal("host.unfit", problems);
 }
 
 type NewMachine = Pick<MachineSpec, "name" | "group" | "host"> & { readonly role?: MachineSpec["role"] | undefined };

@@ -11,14 +11,14 @@ import type { Dependencies } from "../../../state/dependencies.ts";
 import type { EngineInfo } from "../../../swarm/engine.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
 import { isBeltError } from "../../../util/errors.ts";
+import { type Finding, type FindingReport, problem, problemOf, reportOf } from "../../../util/finding.ts";
 import { parseRange } from "../../../util/ranges/ranges.ts";
-import type { Finding } from "../../plan/planned.ts";
 import { CopiedHosts } from "../copied-hosts.ts";
 import { engineInfo } from "../engine/engine-storage.ts";
 import { bridgeClashes } from "../engine/misfits.ts";
 import { remarks } from "../inspect/fitness.ts";
 import { titleOf } from "../packages/systems.ts";
-import { type Ahead, previewBootstrap, problemOf } from "../preview.ts";
+import { type Ahead, previewBootstrap } from "../preview.ts";
 import type { InspectContext, Step } from "../steps/step.ts";
 import { closedInput, isFiltered } from "../steps/swarm-ports.ts";
 import { parseHostArguments } from "./host-arguments.ts";
@@ -75,9 +75,9 @@ export interface HostReport {
   /** Whether the engine would be restarted, and how many containers that stops. */
   readonly restart: { readonly stops: number } | undefined;
   /** Why it cannot be adopted as it is. */
-  readonly obstacles: readonly Finding[];
+  readonly obstacles: readonly FindingReport[];
   /** What may not work once it is adopted, each with a fix. */
-  readonly warnings: readonly Finding[];
+  readonly warnings: readonly FindingReport[];
   readonly remarks: readonly string[];
 }
 
@@ -129,15 +129,15 @@ export async function probeHost(
       ...changes,
     ],
     restart: restarts ? { stops: engine?.containersRunning ?? 0 } : undefined,
-    obstacles: [...(foreign ? [problemOf(name, foreign)] : []), ...obstacles],
-    warnings,
+    obstacles: [...(foreign ? [problemOf(name, foreign)] : []), ...obstacles].map(reportOf),
+    warnings: warnings.map(reportOf),
     remarks: [...remarks(facts), ...noisyLogin(user, about.greeting), ...(inSwarm ? [alreadyInSwarm] : [])],
   };
 }
 
 /** A host that no cluster file lists is no problem yet. */
 const alreadyInSwarm =
-  "already belongs to a swarm, so it cannot join another; to manage that whole swarm: belt adopt --swarm";
+  "already belongs to a swarm, so it cannot join another; to manage that whole swarm: belt adopt --swarm MANAGER";
 
 /** What a host is like, apart from whose it is. */
 interface Examined extends Ahead {
@@ -206,9 +206,9 @@ function noisyLogin(user: string, greeting: string | undefined): readonly string
 
 /** An engine may still run with live-restore after it was removed from its files. */
 function staleLiveRestore(name: string, known: readonly Finding[]): readonly Finding[] {
-  if (known.some(({ what }) => what.includes("live-restore"))) return [];
+  if (known.some(({ message }) => message.includes("live-restore"))) return [];
   const what = `${name}: the engine still runs with live-restore, which swarm mode does not support, although its configuration no longer sets it`;
-  return [{ kind: "problem", name, what, fix: "restart Docker on that host: sudo systemctl restart docker" }];
+  return [problem("host.live-restore", name, what, "restart Docker on that host: sudo systemctl restart docker")];
 }
 
 /** The host as a machine, with the fields that affect the engine's configuration. */
@@ -274,7 +274,11 @@ export async function probeHosts(
     if (result?.status === "fulfilled") {
       const { machineId, warnings } = result.value;
       const copy = copies.note(name, machineId);
-      return { kind: "seen", name, report: { ...result.value, warnings: [...warnings, ...(copy ? [copy] : [])] } };
+      return {
+        kind: "seen",
+        name,
+        report: { ...result.value, warnings: [...warnings, ...(copy ? [reportOf(copy)] : [])] },
+      };
     }
     return { kind: "failed", name, error: result?.reason };
   });

@@ -4,11 +4,10 @@ import type { LocalSwarm, SwarmNode } from "../../../swarm/engine.ts";
 import { membershipOf } from "../../../swarm/join/membership.ts";
 import { settingAside } from "../../../swarm/join/trouble.ts";
 import { isBeltError } from "../../../util/errors.ts";
+import { type Finding, problem, problemOf } from "../../../util/finding.ts";
 import { closedSwarm } from "../../plan/closed-swarm.ts";
-import type { Finding } from "../../plan/planned.ts";
 import { swarmAddresses } from "../advertise.ts";
 import type { HostFacts } from "../inspect/facts.ts";
-import { problemOf } from "../preview.ts";
 
 /** The swarm that a new host is to join. */
 export interface SwarmToJoin {
@@ -43,7 +42,7 @@ export async function joinObstacles(
   return [
     ...withoutAddress(machine, facts, swarm),
     ...(swarm.isRunning && !facts.swarmState ? withManagersAddress(name, facts, await swarm.nodes(signal)) : []),
-    ...(isUnseen ? [{ kind: "problem", name, what: `${name} ${unseen.what}`, fix: unseen.fix } as const] : []),
+    ...(isUnseen ? [problem("host.unread-swarm", name, `${name} ${unseen.what}`, unseen.fix)] : []),
     ...(local && elsewhere !== undefined ? [inOtherSwarm(name, local, elsewhere)] : []),
   ];
 }
@@ -55,15 +54,15 @@ const unseen = {
 
 /** Only a worker is told to leave: any other may hold the last copy of its swarm's state. */
 function inOtherSwarm(name: string, { state, isManager }: LocalSwarm, reason: string): Finding {
-  const problem = (what: string, fix: string): Finding => ({ kind: "problem", name, what: `${name} ${what}`, fix });
+  const foreign = (what: string, fix: string): Finding => problem("swarm.foreign", name, `${name} ${what}`, fix);
   if (state === "locked")
-    return problem(`is a manager: ${reason}`, "unlock it, on that host: sudo docker swarm unlock");
+    return foreign(`is a manager: ${reason}`, "unlock it, on that host: sudo docker swarm unlock");
   const what = `is in another swarm: ${reason}`;
-  if (state !== "active") return problem(what, `if it may leave that swarm, ${settingAside}`);
+  if (state !== "active") return foreign(what, `if it may leave that swarm, ${settingAside}`);
   const leaving = isManager ? "demote it from another manager, then run on the host" : "run on the host";
-  return problem(
+  return foreign(
     what,
-    `if it may leave that swarm, ${leaving}: sudo docker swarm leave; to manage that whole swarm instead: belt adopt --swarm`,
+    `if it may leave that swarm, ${leaving}: sudo docker swarm leave; to manage that whole swarm instead: belt adopt --swarm MANAGER`,
   );
 }
 

@@ -1,8 +1,8 @@
 import type { EngineSpec } from "../../../config/types.ts";
+import { advice, type Finding, warning } from "../../../util/finding.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { cutOffBy, freeBridgeSubnet } from "../../plan/bridge-pools.ts";
 import { isAtLeast } from "../../plan/engine-versions.ts";
-import type { Finding } from "../../plan/planned.ts";
 import type { Fields } from "../steps/script.ts";
 import { type DaemonKeys, mtuOption, reportedKeys } from "./daemon-json.ts";
 import {
@@ -78,14 +78,8 @@ export function bridgeClashes(context: Fitted): readonly Finding[] {
     const fix = subnet
       ? moveOf(context, bridge.name, subnet)
       : "move the bridge to a subnet that your network does not use";
-    return [
-      {
-        kind: "warning",
-        name,
-        what: `Docker's bridge ${bridge.name} on ${name} hides addresses that the host must reach: ${clash}`,
-        fix,
-      },
-    ];
+    const message = `Docker's bridge ${bridge.name} on ${name} hides addresses that the host must reach: ${clash}`;
+    return [warning("host.bridge-overlap", name, message, fix)];
   });
 }
 
@@ -116,24 +110,27 @@ export function misfitsOf(engines: readonly Fitness[]): readonly Finding[] {
     `set ${JSON.stringify(keys).slice(1, -1).replaceAll('":', '": ').replaceAll(",", ", ")} in engine.daemon, then run belt up, which restarts the engines`;
   const options = { [mtuOption]: String(mtu) };
   const findings: readonly (Finding | "")[] = [
-    tooWide && {
-      kind: "warning",
-      name: "mtu",
-      what: `${narrow}, but overlay networks on ${tooWide} use a larger MTU: transfers can hang`,
-      fix: toSet({ mtu, "default-network-opts": { overlay: options, bridge: options } }),
-    },
-    tooOld && {
-      kind: "warning",
-      name: "mtu",
-      what: `${narrow}, but ${tooOld} cannot set a default MTU for overlay networks (that needs Docker Engine ${firstWithNetworkDefaults}): transfers can hang`,
-      fix: `create every overlay network, also ingress, with --opt ${mtuOption}=${mtu}`,
-    },
-    endless && {
-      kind: "advice",
-      name: "docker",
-      what: `the logs of containers on ${endless} are not rotated, and can fill the disk`,
-      fix: toSet({ "log-opts": logRotation }),
-    },
+    tooWide &&
+      warning(
+        "engines.mtu-too-large",
+        "mtu",
+        `${narrow}, but overlay networks on ${tooWide} use a larger MTU: transfers can hang`,
+        toSet({ mtu, "default-network-opts": { overlay: options, bridge: options } }),
+      ),
+    tooOld &&
+      warning(
+        "engines.no-default-mtu",
+        "mtu",
+        `${narrow}, but ${tooOld} cannot set a default MTU for overlay networks (that needs Docker Engine ${firstWithNetworkDefaults}): transfers can hang`,
+        `create every overlay network, also ingress, with --opt ${mtuOption}=${mtu}`,
+      ),
+    endless &&
+      advice(
+        "engines.unrotated-logs",
+        "docker",
+        `the logs of containers on ${endless} are not rotated, and can fill the disk`,
+        toSet({ "log-opts": logRotation }),
+      ),
   ];
   return [...engines.flatMap(({ clashes }) => clashes), ...findings.filter((finding) => finding !== "")];
 }

@@ -1,3 +1,4 @@
+import { findingLine } from "../../../util/finding.ts";
 import { titleOf } from "../packages/systems.ts";
 import type { Step } from "../steps/step.ts";
 import { closedInput } from "../steps/swarm-ports.ts";
@@ -42,7 +43,7 @@ export const inspectHost: Step = {
     // The command that first reached it may have been killed before it got here.
     if (context.isNew || (context.isNode && !context.facts.swarmState)) {
       for (const remark of remarks(context.facts)) context.note(remark, "host");
-      for (const { what, fix } of closedInput(context)) context.note(`${what}; ${fix}`, "host");
+      for (const found of closedInput(context)) context.note(findingLine(found), "host");
     }
     return result;
   },

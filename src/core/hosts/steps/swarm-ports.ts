@@ -1,7 +1,7 @@
 import { isIPv4 } from "node:net";
 import { defaultDataPathPort } from "../../../swarm/ports.ts";
 import { BeltError } from "../../../util/errors.ts";
-import type { Finding } from "../../plan/planned.ts";
+import { type Finding, warning } from "../../../util/finding.ts";
 import { isWithin } from "../firewall/merge.ts";
 import type { HostFacts } from "../inspect/facts.ts";
 import { allowedOn, firewalldCommands } from "../inspect/firewalld.ts";
@@ -79,14 +79,9 @@ export function closedInput(context: InspectContext): readonly Finding[] {
   const commands = inputCommands(closedBy, { sources: sourcesOf(context), dataPathPort }).map(
     (command) => `sudo ${command}`,
   );
-  return [
-    {
-      kind: "warning",
-      name: machine.name,
-      what: `${by} incoming traffic by default, and no rule mentions the swarm's ports (${neededPorts(dataPathPort).join(", ")})`,
-      fix: `unless the other machines are already allowed in, run on the host: ${commands.join(" && ")}; then add the same rules to those loaded at boot`,
-    },
-  ];
+  const message = `${by} incoming traffic by default, and no rule mentions the swarm's ports (${neededPorts(dataPathPort).join(", ")})`;
+  const fix = `unless the other machines are already allowed in, run on the host: ${commands.join(" && ")}; then add the same rules to those loaded at boot`;
+  return [warning("host.drops-input", machine.name, message, fix)];
 }
 
 /** The host's own firewall: which ports of the swarm it closes, and the commands that open them. */

@@ -1,5 +1,6 @@
 import type { RecordSet } from "../../../providers/dns/dns.ts";
 import { fullName } from "../../../providers/dns/zone-file.ts";
+import type { Problem } from "../../../providers/provider.ts";
 import type { ResourceProblem } from "../../../providers/resources/resource.ts";
 import { type Abilities, isPointer } from "./answers.ts";
 import { clusterIn, type Mark, markName } from "./marks.ts";
@@ -22,9 +23,7 @@ export function obstacleTo(name: string, asCname: boolean, listed: ListedZone): 
   return found && { key: ["dns", "records", name], ...found };
 }
 
-type Obstacle = Omit<ResourceProblem, "key"> | undefined;
-
-function ofPlace(name: string, { zone, at }: ListedZone): Obstacle {
+function ofPlace(name: string, { zone, at }: ListedZone): Problem | undefined {
   const full = fullName(name, zone);
   const labels = markName(name).split(".");
   for (const above of labels.map((_, index) => labels.slice(index).join("."))) {
@@ -39,7 +38,7 @@ function ofPlace(name: string, { zone, at }: ListedZone): Obstacle {
   return undefined;
 }
 
-function ofOwner(name: string, { zone, at, marks, abilities }: ListedZone): Obstacle {
+function ofOwner(name: string, { zone, at, marks, abilities }: ListedZone): Problem | undefined {
   const full = fullName(name, zone);
   const ofMark = fullName(markName(name), zone);
   const mark = marks.get(name);
@@ -70,7 +69,7 @@ function ofOwner(name: string, { zone, at, marks, abilities }: ListedZone): Obst
   );
 }
 
-function ofCname(name: string, { zone, at, abilities }: ListedZone): Obstacle {
+function ofCname(name: string, { zone, at, abilities }: ListedZone): Problem | undefined {
   if (name === "@")
     return abilities.flattensApex
       ? undefined

@@ -2,15 +2,14 @@ import type { ClusterContext, EngineContext } from "../../../core/context.ts";
 import { machinesIn, type Observed } from "../../../core/observe/observed.ts";
 import { readingDeadlineMs } from "../../../core/observe/query-swarm.ts";
 import type { PresentView } from "../../../core/plan/pick.ts";
-import type { Rung } from "../../../core/plan/planned.ts";
 import { isSpokenTo, isTurnedAway, isUnroutable } from "../../../ssh/unreachable.ts";
 import { type ErrorCode, isBeltError, messageOf } from "../../../util/errors.ts";
-import { quoteCommand } from "../../../util/process/shell.ts";
-import { byHand, byUp, doubt, type Fault, fault, type Remedy } from "./fault.ts";
+import { belt, type Finding } from "../../../util/finding.ts";
+import { byHand, byUp, doubt, fault, type Remedy } from "./fault.ts";
 import { knock } from "./trace.ts";
 
 /** The rungs at which the host itself says why it lets nobody in, each with what belt could not do. */
-const refusals: Partial<Record<ErrorCode, readonly [Rung, string]>> = {
+const refusals: Partial<Record<ErrorCode, readonly ["host-key" | "login" | "sudo", string]>> = {
   "ssh.host-key": ["host-key", "verify"],
   "ssh.auth-refused": ["login", "log in to"],
   "ssh.command-failed": ["login", "run commands on"],
@@ -22,7 +21,7 @@ export async function accessFault(
   context: EngineContext & Pick<ClusterContext, "fleet" | "spec">,
   { view, error, observed }: { readonly view: PresentView; readonly error: unknown; readonly observed: Observed },
   signal: AbortSignal,
-): Promise<Fault> {
+): Promise<Finding> {
   const { name, machine } = view;
   const said = messageOf(error);
   const { code = "internal", hint = `look at ${name}` } = isBeltError(error) ? error : {};
@@ -34,12 +33,13 @@ export async function accessFault(
       isKey && machine.given
         ? byUp
         : byHand(isKey ? `${hint}. The key is .belt/${context.spec.name}/keys/ssh.pub` : hint);
-    return fault(rung, [name], `belt cannot ${verb} ${name}`, { ...remedy, cause: said });
+    return fault(`${rung}.refused`, [name], `belt cannot ${verb} ${name}`, { ...remedy, cause: said });
   }
   if (code === "ssh.deadline") return doubt("sudo", [name], said);
-  if (!["ssh.unreachable", "ssh.closed", "timeout"].includes(code)) return fault("login", [name], said, byHand(hint));
+  if (!["ssh.unreachable", "ssh.closed", "timeout"].includes(code))
+    return fault("login.failed", [name], said, byHand(hint));
   if (isSpokenTo(error))
-    return fault("port", [name], `${name} is not accepting SSH connections`, { ...byHand(hint), cause: said });
+    return fault("port.refused", [name], `${name} is not accepting SSH connections`, { ...byHand(hint), cause: said });
   const neighbor = await fromNeighbor(context, view, observed, signal);
   const { power } = (await context.fleet.open(machine.provider)).provider;
   return judgeSilence({
@@ -91,7 +91,7 @@ interface Silence extends Pick<PresentView, "machine" | "name" | "node"> {
 const patientMs = 30_000;
 
 /** Tells a dead host from a closed port and from a slow host, by who else hears from it. Pure. */
-export function judgeSilence({ name, machine, node, error, neighbor, hasPower, waitedMs }: Silence): Fault {
+export function judgeSilence({ name, machine, node, error, neighbor, hasPower, waitedMs }: Silence): Finding {
   const isHeard = node?.status === "ready";
   const seen = { open: "the port is open", refused: "the port is closed", silent: "nothing answers either" };
   const measured = [
@@ -106,18 +106,23 @@ export function judgeSilence({ name, machine, node, error, neighbor, hasPower, w
   if (!isCertain)
     return doubt(rung, [name], `${measured}; ${name} may just be slow, or may be dropping packets from this computer`);
   if (neighbor?.port === "open")
-    return fault(rung, [name], measured, {
+    return fault(`${rung}.blocked`, [name], measured, {
       cause: `${name} accepts SSH, but not from this computer`,
       ...byHand(`check the way from here to ${name}, and its firewall for a ban of this address`),
     });
-  const restart: Remedy = { fix: quoteCommand(["belt", "restart", name]) };
+  const restart: Remedy = { fix: belt("restart", name) };
   if (!isAlive) {
     const moved = `check that ${name} is on and connected; if it has another address now, write that into the cluster file`;
-    return fault(rung, [name], measured, hasPower && node?.status === "down" ? restart : byHand(moved));
+    return fault(
+      `${rung}.unreachable`,
+      [name],
+      measured,
+      hasPower && node?.status === "down" ? restart : byHand(moved),
+    );
   }
   const advice = `at the console of ${name}, check that sshd runs on port ${machine.port}, and that the firewall lets it in`;
   const isClosed = neighbor?.port === "refused" && isTurnedAway(error);
-  return fault(rung, [name], measured, {
+  return fault(`${rung}.unreachable`, [name], measured, {
     cause: isClosed ? `nothing on ${name} accepts connections on port ${machine.port}` : undefined,
     ...byHand(advice),
   });

@@ -10,12 +10,13 @@ import { majorityOf } from "../../../swarm/quorum.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
 import { withDeadline } from "../../../util/async/deadline.ts";
 import { isBeltError, messageOf } from "../../../util/errors.ts";
+import { belt, type Finding } from "../../../util/finding.ts";
 import { eachGroup, groupSize } from "../peers.ts";
 import { type Path, type Peer, tryPorts } from "../ports.ts";
 import { type MachineReading, readMachine } from "../read-machine.ts";
 import { accessFault } from "./access.ts";
 import { engineFault, type Standing } from "./engine.ts";
-import { byHand, byRestart, type Fault, fault } from "./fault.ts";
+import { byHand, byRestart, fault } from "./fault.ts";
 import { lastResort } from "./last-resort.ts";
 import { membershipFault } from "./membership.ts";
 import { lostLargePackets } from "./packet-sizes.ts";
@@ -29,12 +30,12 @@ export type Node = Peer & MachineReading & Standing & Pick<PresentView, "node">;
 interface Reached {
   readonly name: string;
   readonly node?: Node | undefined;
-  readonly fault?: Fault | undefined;
+  readonly fault?: Finding | undefined;
 }
 
 /** What the ladder has shown, up to the paths between nodes. */
 export interface Climb {
-  readonly faults: readonly Fault[];
+  readonly faults: readonly Finding[];
   readonly nodes: readonly Node[];
   readonly paths: readonly Path[];
   /** The nodes that could not try their ports, with the reason. */
@@ -107,7 +108,7 @@ export async function climb(
 }
 
 /** Managers that only lack a leader are not at fault, if too few of the others are left to elect one. */
-function isQuorumExplained({ nodes, machines }: Observed, faults: readonly Fault[]): boolean {
+function isQuorumExplained({ nodes, machines }: Observed, faults: readonly Finding[]): boolean {
   const failing = new Set(faults.flatMap((one) => one.machines));
   const managers = machines.filter(({ role }) => role === "manager");
   return !nodes && managers.filter(({ name }) => !failing.has(name)).length < majorityOf(managers.length);
@@ -180,7 +181,7 @@ async function climbOne(
     return {
       name,
       node,
-      fault: fault("engine", [name], `the engine on ${name} runs, but ${messageOf(error)}`, byHand(hint)),
+      fault: fault("engine.api-error", [name], `the engine on ${name} runs, but ${messageOf(error)}`, byHand(hint)),
     };
   }
 }
@@ -213,6 +214,6 @@ async function readNode(context: Diagnosing, view: PresentView, signal: AbortSig
   const managerPort = isManager ? Number(managing?.split(":").at(-1) ?? managementPort) : undefined;
   // The guard restarts no manager while none answers, nor one that the majority has lost.
   const isLost = isManager && !(node && isAlive(node));
-  const restart = isLost ? { fix: "belt recover" } : byRestart([name]);
+  const restart = isLost ? { fix: belt("recover") } : byRestart([name]);
   return { ...reading, index: 0, connection, node, address, dataPath, managerPort, isManager, restart, remark };
 }

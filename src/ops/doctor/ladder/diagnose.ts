@@ -1,6 +1,7 @@
 import type { Observed } from "../../../core/observe/observed.ts";
+import { belt, type Finding } from "../../../util/finding.ts";
 import { subject } from "../../../util/ranges/ranges.ts";
-import { doubt, type Fault } from "./fault.ts";
+import { doubt } from "./fault.ts";
 import { type Diagnosing, managersFirst, mayBeAsked, seenFaults, symptomOf } from "./symptoms.ts";
 
 /** The most machines to diagnose after a failure. Larger numbers usually share one cause, and `doctor` checks them all. */
@@ -15,7 +16,7 @@ export async function diagnose(
   observed: Observed,
   also: readonly string[],
   signal: AbortSignal,
-): Promise<readonly Fault[]> {
+): Promise<readonly Finding[]> {
   const { state } = context.journal;
   const named = new Set(also);
   const suspects = observed.machines
@@ -29,5 +30,5 @@ export async function diagnose(
   const rest = suspects.slice(maxSuspects).map(({ name }) => name);
   if (rest.length === 0) return faults;
   const more = `${subject(rest, "is also failing, and was", "are also failing, and were")} not diagnosed`;
-  return [...faults, { ...doubt("address", rest, more, { fix: "belt doctor" }), kind: "problem" }];
+  return [...faults, { ...doubt("address", rest, more, { fix: belt("doctor") }), severity: "problem" }];
 }

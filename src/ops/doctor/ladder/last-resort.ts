@@ -1,10 +1,11 @@
 import type { Observed } from "../../../core/observe/observed.ts";
+import { belt, type Finding } from "../../../util/finding.ts";
 import { compressNames, subject } from "../../../util/ranges/ranges.ts";
 import { judgeClocks } from "../machine-findings.ts";
 import type { Path } from "../ports.ts";
 import type { MachineReading } from "../read-machine.ts";
 import { fullDisk, type Standing } from "./engine.ts";
-import { doubt, type Explanation, type Fault, fault } from "./fault.ts";
+import { doubt, type Explanation, fault } from "./fault.ts";
 
 /** A machine that fails, although every rung up to its paths holds. */
 interface Unexplained {
@@ -24,8 +25,8 @@ interface Surroundings {
 export function lastResort(
   left: readonly Unexplained[],
   { nodes, paths, narrow, observed }: Surroundings,
-): readonly Fault[] {
-  const clocks = judgeClocks(nodes).filter(({ kind }) => kind === "problem");
+): readonly Finding[] {
+  const clocks = judgeClocks(nodes).filter(({ severity }) => severity === "problem");
   const rung = observed.nodes ? "membership" : "quorum";
   if (observed.trouble?.kind === "slow" && left.length > 0) {
     const names = left.map(({ node }) => node.name);
@@ -35,15 +36,15 @@ export function lastResort(
   return left.map(({ node, symptom }) => {
     const { name, hasJustStarted, complaint, restart } = node;
     const lost = narrow.get(name);
-    if (lost) return fault("paths", [name], symptom, lost);
+    if (lost) return fault("paths.mtu", [name], symptom, lost);
     const clock = clocks.find(({ machines }) => machines?.includes(name));
-    const why = clock?.fix ? { cause: clock.what, fix: clock.fix } : fullDisk(node);
-    if (why) return fault(rung, [name], symptom, why);
+    const why = clock?.fix ? { cause: clock.message, fix: clock.fix } : fullDisk(node);
+    if (why) return fault(`${rung}.failed`, [name], symptom, why);
     if (hasJustStarted)
-      return doubt(rung, [name], `${symptom}, but its engine has just started`, { fix: "belt status" });
+      return doubt(rung, [name], `${symptom}, but its engine has just started`, { fix: belt("status") });
     if (starting.length > 0) {
       const why = `${subject(starting, "has", "have")} just started, so the managers may still be electing a leader`;
-      return doubt(rung, [name], `${symptom}, but ${why}`, { fix: "belt status" });
+      return doubt(rung, [name], `${symptom}, but ${why}`, { fix: belt("status") });
     }
     const reaches = paths.some(({ from, use }) => from === name && use === "management");
     const measured = [
@@ -51,6 +52,6 @@ export function lastResort(
       ...(complaint ? [`the engine's last warning or error was "${complaint}"`] : []),
       ...(observed.swarmError ? [observed.swarmError] : []),
     ];
-    return fault(rung, [name], measured.join("; "), restart);
+    return fault(`${rung}.failed`, [name], measured.join("; "), restart);
   });
 }

@@ -5,11 +5,11 @@ import { membershipOf } from "../../../swarm/join/membership.ts";
 import { leavingHint, settingAside } from "../../../swarm/join/trouble.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { hostIn } from "../../../swarm/ports.ts";
-import { quoteCommand } from "../../../util/process/shell.ts";
+import { belt, type Finding } from "../../../util/finding.ts";
 import { gossipPort } from "../ports.ts";
 import type { MachineReading } from "../read-machine.ts";
 import { fullDisk, type Standing } from "./engine.ts";
-import { byHand, byRejoining, byUp, type Explanation, type Fault, fault, inNoSwarm } from "./fault.ts";
+import { byHand, byRejoining, byUp, type Explanation, fault, inNoSwarm } from "./fault.ts";
 
 /** What a machine's membership is compared with. */
 export interface Expected extends Standing, Pick<Observed, "nodes"> {
@@ -21,22 +21,22 @@ export interface Expected extends Standing, Pick<Observed, "nodes"> {
 }
 
 /** The fault of an engine that runs, but has not taken its place in the cluster's swarm. Pure. */
-export function membershipFault(reading: MachineReading, local: LocalSwarm, expected: Expected): Fault | undefined {
+export function membershipFault(reading: MachineReading, local: LocalSwarm, expected: Expected): Finding | undefined {
   const { name, expiries, lostAddress } = reading;
   const { nodes, swarmId, isManager, nowMs } = expected;
   const found = (why: Explanation) => {
     const words = local.error && `, and its engine says "${local.error}"`;
-    return fault("membership", [name], `${name} is not an active member of the swarm${words}`, why);
+    return fault("membership.inactive", [name], `${name} is not an active member of the swarm${words}`, why);
   };
   // Without a manager that answers, only `recover` can tell whether the others still have the swarm.
-  const rejoin = isManager && !nodes ? { fix: "belt recover" } : byUp;
+  const rejoin = isManager && !nodes ? { fix: belt("recover") } : byUp;
   if (local.state === "inactive") return found({ ...rejoin, cause: inNoSwarm });
   if (expiries.some(({ of, endMs }) => (of === "manager" || of === "worker") && endMs < nowMs))
-    return found({ ...(isManager ? { fix: "belt recover" } : byUp), cause: "its swarm certificate has expired" });
+    return found({ ...(isManager ? { fix: belt("recover") } : byUp), cause: "its swarm certificate has expired" });
   if (local.state === "locked")
     return found({
       cause: "the manager is locked and needs the swarm's unlock key",
-      fix: quoteCommand(["belt", "swarm", "unlock", name]),
+      fix: belt("swarm unlock", name),
     });
   const owner = nodes?.find(({ id, manager }) => id !== local.nodeId && hostIn(manager?.address ?? "") === lostAddress);
   if (lostAddress && owner)
@@ -57,7 +57,7 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
     const leave = onMachines([name], "docker", "swarm", "leave", "--force");
     return found({
       cause: "the node was removed from the swarm, but its engine still acts as a member",
-      fix: `${leave} && belt up`,
+      fix: leave.and(belt("up")),
     });
   }
   if (local.state === "error") return found(whyFailed(reading, local, expected));
@@ -65,7 +65,7 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
   if (!isReady || reading.hasJustStarted || reading.listening.includes(gossipPort)) return undefined;
   const words = reading.complaint && `, and its last warning or error was "${reading.complaint}"`;
   const deaf = `the engine on ${name} does not listen on ${gossipPort}/tcp, which overlay networks need${words}`;
-  return fault("membership", [name], deaf, expected.restart);
+  return fault("membership.no-gossip", [name], deaf, expected.restart);
 }
 
 function whyFailed(reading: MachineReading, { error }: LocalSwarm, expected: Expected): Explanation {
@@ -77,5 +77,5 @@ function whyFailed(reading: MachineReading, { error }: LocalSwarm, expected: Exp
   const full = fullDisk(reading);
   if (full) return full;
   if (!expected.wasRestarted) return { ...byUp, cause: /no space left/.test(error) ? "its disk was full" : undefined };
-  return expected.isManager ? { fix: "belt recover" } : byHand(`on ${name}, ${settingAside}; then run belt up`);
+  return expected.isManager ? { fix: belt("recover") } : byHand(`on ${name}, ${settingAside}; then run belt up`);
 }

@@ -2,7 +2,8 @@ import { onMachines } from "../../../core/hosts/on-machines.ts";
 import { daemonJsonFile } from "../../../core/hosts/steps/paths.ts";
 import { type Fields, field, mustRunScript } from "../../../core/hosts/steps/script.ts";
 import type { Connection } from "../../../ssh/connection.ts";
-import { byHand, byRestart, byUp, type Explanation, type Fault, fault } from "./fault.ts";
+import { belt, type Finding } from "../../../util/finding.ts";
+import { byHand, byRestart, byUp, type Explanation, fault } from "./fault.ts";
 
 /** Reports what containers need to leave their host: forwarding, masquerading, and the engine's rules. */
 const script = `
@@ -31,7 +32,7 @@ export async function outsideFault(
   connection: Connection,
   failure: string | undefined,
   signal: AbortSignal,
-): Promise<Fault | undefined> {
+): Promise<Finding | undefined> {
   const fields = await mustRunScript(
     connection,
     { title: "check outbound traffic from containers", text: script },
@@ -41,18 +42,18 @@ export async function outsideFault(
 }
 
 /** {@link outsideFault} from what the machine reported. Pure. */
-export function judgeOutside(name: string, failure: string | undefined, fields: Fields): Fault | undefined {
+export function judgeOutside(name: string, failure: string | undefined, fields: Fields): Finding | undefined {
   const isRuledOut = field(fields, "forward") === "0" || !fields.has("masquerades");
   if (failure === undefined && !isRuledOut) return undefined;
   const measured = failure ?? `containers on ${name} cannot reach anything outside that node`;
-  return fault("network", [name], measured, explain(name, fields));
+  return fault("network.outbound", [name], measured, explain(name, fields));
 }
 
 function explain(name: string, fields: Fields): Explanation {
   const isOff = field(fields, "forward") === "0";
   const key = fields.get("off")?.find((one) => (one === "ip-forward") === isOff);
   if (key)
-    return { cause: `${daemonJsonFile} has "${key}": false`, fix: `belt cluster update engine.daemon.${key}=true` };
+    return { cause: `${daemonJsonFile} has "${key}": false`, fix: belt("cluster update", `engine.daemon.${key}=true`) };
   const file = field(fields, "file");
   if (isOff)
     return { ...byUp, cause: `net.ipv4.ip_forward is 0${file && `, which ${file} sets whenever it is loaded`}` };

@@ -1,9 +1,10 @@
 import { onMachines } from "../../../core/hosts/on-machines.ts";
+import type { Finding } from "../../../util/finding.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { naturalCompare } from "../../../util/ranges/natural-compare.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import type { Path, Peer } from "../ports.ts";
-import { byHand, byUp, type Explanation, type Fault, fault } from "./fault.ts";
+import { byHand, byUp, type Explanation, fault } from "./fault.ts";
 import { type Drop, openingOf } from "./opening.ts";
 import { type Trace, trace } from "./trace.ts";
 
@@ -15,7 +16,7 @@ export async function pathFaults(
   paths: readonly Path[],
   { peers, hasFirewall }: { readonly peers: readonly Peer[]; readonly hasFirewall: boolean },
   signal: AbortSignal,
-): Promise<readonly Fault[]> {
+): Promise<readonly Finding[]> {
   // In one order, so that all commands print the same words.
   const closed = paths
     .filter(({ isOpen }) => !isOpen)
@@ -45,7 +46,7 @@ export function judgePaths(
   traces: Traces,
   hasFirewall: boolean,
   remarks: ReadonlyMap<string, string> = new Map(),
-): readonly Fault[] {
+): readonly Finding[] {
   const lost = closed.flatMap((path) => {
     const loss = lossOf(path, traces(path.from, path), traces(path.to, path));
     return loss ? [{ path, loss }] : [];
@@ -57,7 +58,7 @@ export function judgePaths(
     const machines = [...new Set([...("at" in loss ? [loss.at] : []), ...paths.flatMap(({ from, to }) => [to, from])])];
     const odd = [...new Set(paths.flatMap(({ to }) => remarks.get(to) ?? []))].map((remark) => `; ${remark}`).join("");
     const found = (where: string, why: Explanation) => [
-      fault("paths", machines, `${pathsText(paths)}${where}${odd}`, why),
+      fault("paths.closed", machines, `${pathsText(paths)}${where}${odd}`, why),
     ];
     if (loss.kind === "route") return found("", loss.why);
     if (loss.kind === "host") {

@@ -1,5 +1,6 @@
 import { onMachines } from "../../../core/hosts/on-machines.ts";
 import { mustRunScript } from "../../../core/hosts/steps/script.ts";
+import type { Command } from "../../../util/finding.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import type { Link } from "../overlay.ts";
 import type { Peer } from "../ports.ts";
@@ -31,11 +32,15 @@ export async function wrongSource(
   const odd = nodes.filter(({ name, remark }) => remark && links.some(({ from, to }) => [from, to].includes(name)));
   if (odd.length > 0 && odd.every(({ managerPort }) => managerPort === undefined))
     return { cause: odd.map(({ remark }) => remark).join("; "), ...byRejoining(odd.map(({ name }) => name)) };
-  return { cause: found.map(({ cause }) => cause).join("; "), fix: found.map(({ fix }) => fix).join(" && ") };
+  return found.reduce((all, one) => ({ cause: `${all.cause}; ${one.cause}`, fix: all.fix.and(one.fix) }));
 }
 
 /** @param routes what `ip route get` says of the other nodes. Pure. */
-function judgeSource(name: string, own: string, routes: readonly string[]): Explanation | undefined {
+function judgeSource(
+  name: string,
+  own: string,
+  routes: readonly string[],
+): { cause: string; fix: Command } | undefined {
   const wrong = routes.flatMap((route) => {
     const [, way, source] = /^(\S+(?: via \S+)? dev \S+).* src (\S+)/.exec(route) ?? [];
     return way && source !== own ? [{ way, source }] : [];

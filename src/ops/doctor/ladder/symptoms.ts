@@ -6,8 +6,9 @@ import { isPresent, type PresentView } from "../../../core/plan/pick.ts";
 import type { JournalState } from "../../../state/journal/state.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { isAlive, isMember } from "../../../swarm/members.ts";
+import { belt, type Finding } from "../../../util/finding.ts";
 import { compressNames, subject } from "../../../util/ranges/ranges.ts";
-import { byHand, byUp, doubt, type Explanation, type Fault, fault } from "./fault.ts";
+import { byHand, byUp, doubt, type Explanation, fault } from "./fault.ts";
 
 /*
  * What an observation shows without another question: it decides for which machines the ladder is climbed.
@@ -54,7 +55,7 @@ export function managersFirst(left: MachineView, right: MachineView): number {
 }
 
 /** The machines of the file that no `up` has finished yet. They lack something, but nothing has failed. */
-export function unfinished(observed: Observed, history: History): readonly Fault[] {
+export function unfinished(observed: Observed, history: History): readonly Finding[] {
   const outside = observed.machines
     .filter(({ machine, role, node }) => machine?.state.kind === "running" && role && observed.nodes && !node)
     .flatMap((view) => (symptomOf(view, observed, history) ? [] : view.name));
@@ -62,7 +63,7 @@ export function unfinished(observed: Observed, history: History): readonly Fault
   return [
     ...ofProviders(observed.machines.filter((view) => !hasRun(view, observed, history))),
     ...(outside.length > 0
-      ? [fault("membership", outside, `${subject(outside, "is", "are")} not in the swarm`, why)]
+      ? [fault("membership.not-joined", outside, `${subject(outside, "is", "are")} not in the swarm`, why)]
       : []),
   ];
 }
@@ -72,14 +73,14 @@ function hasRun({ name, node, machine }: MachineView, { nodes = [] }: Observed, 
 }
 
 /** The faults that the providers' lists and the swarm's own objects show. */
-export function seenFaults(observed: Observed, history: History): readonly Fault[] {
+export function seenFaults(observed: Observed, history: History): readonly Finding[] {
   const { machines } = observed;
   const unheard = machines.flatMap(({ name, machine, node }) =>
     machine?.state.kind === "running" && node?.status === "unknown" ? name : [],
   );
   const told = new Set(machines.flatMap(({ name, node }) => (node ? [] : name)));
   const stray = looseNodes(observed).filter((node) => node.status !== "ready" && !told.has(machineNameOf(node)));
-  const some = (names: readonly string[], found: () => Fault) => (names.length > 0 ? [found()] : []);
+  const some = (names: readonly string[], found: () => Finding) => (names.length > 0 ? [found()] : []);
   return [
     ...ofProviders(machines.filter((view) => hasRun(view, observed, history))),
     ...some(unheard, () =>
@@ -88,21 +89,21 @@ export function seenFaults(observed: Observed, history: History): readonly Fault
         unheard,
         `the managers have not heard from ${compressNames(unheard)} since the last leader election`,
         {
-          fix: "belt status",
+          fix: belt("status"),
         },
       ),
     ),
     ...stray.map((node) => {
       const name = nodeName(node, observed);
       const cause = "no machine of the cluster matches this swarm node";
-      return fault("provider", [name], `${name} is ${node.status}`, { cause, fix: "belt plan" });
+      return fault("provider.no-machine", [name], `${name} is ${node.status}`, { cause, fix: belt("plan") });
     }),
     ...ofRotation(observed),
   ];
 }
 
 /** One fault for all machines in the same state. An existing host has no provider to ask. */
-function ofProviders(views: readonly MachineView[]): readonly Fault[] {
+function ofProviders(views: readonly MachineView[]): readonly Finding[] {
   const off = views.filter(({ machine }) => !machine || (!machine.given && machine.state.kind !== "running"));
   const alike = Map.groupBy(off, (view) => `${view.machine?.state.kind} ${providerSays(view)}`);
   return [...alike.values()].flatMap((some) => {
@@ -111,7 +112,7 @@ function ofProviders(views: readonly MachineView[]): readonly Fault[] {
     const names = some.map(({ name }) => name);
     const state = first.machine?.state.kind ?? "missing";
     const cause = providerSays(first);
-    return [fault("provider", names, `${subject(names, "is", "are")} ${state}`, { ...byUp, cause })];
+    return [fault("provider.not-running", names, `${subject(names, "is", "are")} ${state}`, { ...byUp, cause })];
   });
 }
 
@@ -127,7 +128,7 @@ function providerSays({ machine, node }: MachineView): string {
 }
 
 /** A new root certificate counts only once every node has one from it, also those that are down. */
-function ofRotation(observed: Observed): readonly Fault[] {
+function ofRotation(observed: Observed): readonly Finding[] {
   const { comingIssuer, nodes = [] } = observed;
   if (comingIssuer === undefined) return [];
   const late = nodes.filter(({ issuer, status }) => issuer !== comingIssuer && status === "down");
@@ -135,7 +136,7 @@ function ofRotation(observed: Observed): readonly Fault[] {
   const names = late.map((node) => nodeName(node, observed));
   const why: Explanation = {
     cause: `the rotation is waiting for ${compressNames(names)}, which the managers list as down`,
-    ...byHand(`bring ${compressNames(names)} back, or remove what is gone for good with belt rm`),
+    ...byHand(`bring ${compressNames(names)} back, or remove what is gone for good with belt rm NAME`),
   };
-  return [fault("quorum", names, "the rotation of the swarm's root certificate does not finish", why)];
+  return [fault("quorum.rotation-stuck", names, "the rotation of the swarm's root certificate does not finish", why)];
 }

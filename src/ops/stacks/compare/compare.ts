@@ -2,13 +2,15 @@ import type { LiveCluster } from "../../../core/context.ts";
 import { mountsOf } from "../../../core/data/mounts.ts";
 import type { OpenSwarm } from "../../../core/observe/open-swarm.ts";
 import { constraintsOf } from "../../../swarm/stacks/spec.ts";
-import { isExpected, type Misfit, misfitsOf } from "../fit.ts";
+import type { Finding } from "../../../util/finding.ts";
+import { visibleLine } from "../../../util/text/visible.ts";
+import { isExpected, misfitsOf } from "../fit.ts";
 import type { StackPlan } from "../plan.ts";
 import type { Sample } from "../sample.ts";
 import type { StackFiles, StackOptions } from "../types.ts";
 import { dataLeftBehind } from "./data-guard.ts";
 import type { Disks } from "./disks.ts";
-import type { Finding } from "./finding.ts";
+import { errorOf, ofExisting } from "./finding.ts";
 import { missingImages } from "./images.ts";
 import { compareNetworks } from "./networks.ts";
 import { takenHostPorts, unappliedPlacement } from "./room.ts";
@@ -34,7 +36,7 @@ export async function compareStack(
   context: LiveCluster,
   comparing: Comparing,
   signal: AbortSignal,
-): Promise<{ readonly findings: readonly Finding[]; readonly misfits: readonly Misfit[] }> {
+): Promise<readonly Finding[]> {
   const { plan, managers, disks, before } = comparing;
   const { nodes } = managers.observed;
   const subjects = subjectsOf(plan, nodes, before);
@@ -64,20 +66,20 @@ export async function compareStack(
     ...[left, secondWriters(plan, subjects), disturbedWork(plan, subjects, before), ports, placement, disks.unknown()],
   ].flat();
   // Services that share a volume find the same.
-  const findings = [...new Map(all.map((one) => [one.found, one])).values()];
-  return {
-    findings: findings.map((one) => (isWaived(one, comparing) ? { ...one, refusal: undefined } : one)),
-    misfits: [...misfits, ...images],
-  };
+  const findings = [...new Map(all.map((one) => [one.message, one])).values()];
+  return [...findings, ...misfits, ...images].map((one) => ({
+    ...one,
+    severity: errorOf(one) && isWaived(one, comparing) ? "warning" : one.severity,
+    message: visibleLine(one.message),
+    fix: typeof one.fix === "string" ? visibleLine(one.fix) : one.fix,
+  }));
 }
 
 /** A rollback restores what it can, and `--grace` is for what the nodes get later. Only its own flag waives the data guard. */
-function isWaived(
-  { refusal, isExisting }: Finding,
-  { plan, keepExisting, allowDataLoss, graceMs, restores }: Comparing,
-): boolean {
+function isWaived(found: Finding, { plan, keepExisting, allowDataLoss, graceMs, restores }: Comparing): boolean {
+  const refusal = errorOf(found);
   if (refusal === "guard.data") return allowDataLoss === true;
-  if (isExisting && keepExisting) return true;
+  if (ofExisting.includes(found.code) && keepExisting) return true;
   if (refusal === "usage.invalid" && plan.isInPlace) return true; // there are no files to correct
   return restores !== undefined || (refusal === "stack.failed" && graceMs !== undefined);
 }

@@ -6,11 +6,11 @@ import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { fitsOn, labelOf, modeOf, stackLabel } from "../../../swarm/stacks/spec.ts";
 import { dataLabel } from "../../../swarm/tasks/moving.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
+import { type Finding, finding, problem, warning } from "../../../util/finding.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
 import { replacesTasks } from "../differences.ts";
 import type { StackPlan } from "../plan.ts";
 import { askEach, type Disks } from "./disks.ts";
-import type { Finding } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 
 /** What the guard looks at. */
@@ -114,17 +114,20 @@ async function movedAway(guarded: Guarded, subject: Subject): Promise<readonly F
   const atRisk = homes.filter((node) => (fitsOn(spec, node) ? mayMove : !hasHome));
   return (await dataOf(disks, atRisk, { mounts, measures: false })).map(({ node, text }) =>
     fitsOn(spec, node)
-      ? {
-          found: `${name} may start on another node, without ${text}`,
-          fix: `To keep the service on that node, add the constraint node.hostname==${node.hostname}${plan.isInPlace ? " first." : ""}`,
+      ? finding(
           // Nobody expects a restart to move a service.
-          refusal: plan.isInPlace ? "guard.data" : undefined,
-        }
-      : {
-          found: `the constraints of ${name} move it away from ${text}`,
-          fix: `Move the data first; for a volume: belt volume move VOLUME NODE. If the service never needs that data, give the service the label ${dataLabel}=disposable.`,
-          refusal: "guard.data",
-        },
+          plan.isInPlace ? "problem" : "warning",
+          "data.may-move",
+          name,
+          `${name} may start on another node, without ${text}`,
+          `To keep the service on that node, add the constraint node.hostname==${node.hostname}${plan.isInPlace ? " first." : ""}`,
+        )
+      : problem(
+          "data.moved-away",
+          name,
+          `the constraints of ${name} move it away from ${text}`,
+          `Move the data first; for a volume: belt volume move VOLUME NODE. If the service never needs that data, give the service the label ${dataLabel}=disposable.`,
+        ),
   );
 }
 
@@ -159,7 +162,7 @@ async function unmounted(guarded: Guarded, subject: Subject): Promise<readonly F
               `${name} ${instead}, and leaves ${what} behind`,
               `The data is not deleted; to use it, mount ${old.source} again.`,
             ];
-    return [{ found: text, fix, refusal: isKept ? ("guard.data" as const) : undefined }];
+    return [finding(isKept ? "problem" : "warning", "data.unmounted", name, text, fix)];
   });
   return (await Promise.all(found)).flat();
 }
@@ -173,7 +176,7 @@ async function ofRemoved(guarded: Guarded, name: string): Promise<readonly Findi
   const data = await dataOf(disks, await homesOf(guarded, name, mounts), { mounts, measures: true });
   if (data.length === 0) return [];
   const found = `${name} is removed, and leaves ${data.map(({ text }) => text).join(", ")} behind`;
-  return [{ found, fix: "The data is not deleted, and another service can mount it." }];
+  return [warning("data.service-removed", name, found, "The data is not deleted, and another service can mount it.")];
 }
 
 /** A stack's name is part of the names of its volumes, so a renamed stack starts with empty ones. */
@@ -198,10 +201,9 @@ async function ofOtherStack({ plan, disks }: Guarded, subject: Subject): Promise
     const mounts = twins.map(({ volume }) => ({ ...mount, source: volume.name, title: `volume ${volume.name}` }));
     const data = await dataOf(disks, [...new Set(twins.map(({ node }) => node))], { mounts, measures: true });
     if (data.length === 0) return [];
-    return {
-      found: `${subject.name} starts with the empty ${mount.title}, while another stack has ${data.map(({ text }) => text).join(", ")}`,
-      fix: `If you renamed that stack, remove the old stack, and give the volume "name: ${mounts[0]?.source}" in the Compose file.`,
-    };
+    const message = `${subject.name} starts with the empty ${mount.title}, while another stack has ${data.map(({ text }) => text).join(", ")}`;
+    const fix = `If you renamed that stack, remove the old stack, and give the volume "name: ${mounts[0]?.source}" in the Compose file.`;
+    return warning("data.of-other-stack", subject.name, message, fix);
   });
   return (await Promise.all(found)).flat();
 }

@@ -8,7 +8,8 @@ import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { Semaphore } from "../../../util/async/concurrency.ts";
 import { withDeadline } from "../../../util/async/deadline.ts";
 import { messageOf } from "../../../util/errors.ts";
-import { type Finding, nodeNames } from "./finding.ts";
+import { belt, type Finding, unknown } from "../../../util/finding.ts";
+import { nodeNames } from "./finding.ts";
 
 /** What lies on the nodes. A node is reached only when it is asked; one that cannot be asked answers `undefined`, and is not tried again. */
 export class Disks {
@@ -73,7 +74,7 @@ export class Disks {
     if (nodes.length === 0) return [];
     const why = [...new Set(this.#silent.values())].slice(0, 3).join("; ");
     const found = `the volumes and paths on ${nodeNames(nodes)} could not be read, so they were not checked against the Compose files (${why})`;
-    return [{ found, fix: "To see what is wrong: belt status" }];
+    return [unknown("data.unknown", nodeNames(nodes), found, belt("status").explained("To see what is wrong: "))];
   }
 
   async #ask<T>(node: SwarmNode, question: (machine: Machine) => Promise<T>): Promise<T | undefined> {

@@ -1,44 +1,59 @@
 import type { SwarmNode } from "../../../swarm/engine.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
-import { BeltError } from "../../../util/errors.ts";
+import type { ErrorCode } from "../../../util/errors.ts";
+import { areaOf, type Finding, findingLine, refusal } from "../../../util/finding.ts";
+import type { FindingCode } from "../../../util/finding-codes.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
+import type { Scope } from "../sample.ts";
+import type { StackOptions } from "../types.ts";
 
-/** Something that writing the services would not make true, or that would put data at risk. */
-export interface Finding {
-  /** What was found, without a full stop. */
-  readonly found: string;
-  /** The way out, in whole sentences. */
-  readonly fix: string;
-  /** The error that stops a deploy; `undefined` for a warning. */
-  readonly refusal?: "usage.invalid" | "guard.data" | "stack.failed" | undefined;
-  /** Whether it is about a network or a volume that exists with other settings. */
-  readonly isExisting?: boolean;
+/** Findings about a network or a volume that exists with other settings. */
+export const ofExisting: readonly FindingCode[] = ["stack.network-differs", "stack.volume-differs"];
+
+/** Findings about a service that gets no node or no image. Their messages begin with its name. */
+const ofFit: readonly FindingCode[] = ["placement.no-node", "placement.no-image"];
+
+/** The error with which a finding stops a deploy; `undefined` for a warning. */
+export function errorOf(found: Finding): ErrorCode | undefined {
+  if (found.severity !== "problem") return undefined;
+  return ({ data: "guard.data", placement: "stack.failed" } as const)[areaOf(found)] ?? "usage.invalid";
 }
 
-/** The ways out of findings, with the flags that lift their refusals. */
-function waysOut(findings: readonly Finding[]): string {
-  const keeps = findings.some(({ refusal, isExisting }) => refusal && isExisting);
-  const risks = findings.some(({ refusal }) => refusal === "guard.data");
-  return [
-    ...(keeps ? ["To deploy without the new settings, add --keep-existing."] : []),
-    ...new Set(findings.map(({ fix }) => fix)),
-    ...(risks ? ["To accept the risk and continue, add --allow-data-loss."] : []),
-  ].join(" ");
+/** The flags that lift the refusals among these findings, to name before and after their fixes. */
+function flagsFor(findings: readonly Finding[]): { before: string[]; after: string[] } {
+  const keeps = findings.some((one) => errorOf(one) && ofExisting.includes(one.code));
+  const risks = findings.some((one) => errorOf(one) === "guard.data");
+  return {
+    before: keeps ? ["To deploy without the new settings, add --keep-existing."] : [],
+    after: risks ? ["To accept the risk and continue, add --allow-data-loss."] : [],
+  };
 }
 
-/** A finding in one line. */
-export function findingText(finding: Finding): string {
-  return visibleLine(`${finding.found}. ${waysOut([finding])}`);
+/** A finding in one line, with the flag that lifts its refusal. */
+export function findingText(found: Finding): string {
+  const { before, after } = flagsFor([found]);
+  return visibleLine(findingLine({ ...found, fix: [...before, found.fix, ...after].join(" ") }));
 }
 
-/** @throws BeltError with the code of the first finding that stops a deploy, and with all of them. */
-export function refuseFindings(findings: readonly Finding[]): void {
-  const refused = findings.filter(({ refusal }) => refusal);
-  const code = refused[0]?.refusal;
-  if (!code) return;
-  throw new BeltError(code, refused.map(({ found }) => visibleLine(found)).join("\n"), {
-    hint: visibleLine(`Nothing was changed. ${waysOut(refused)}`),
+/** @throws BeltError with the code of the first finding that stops a deploy. Missing nodes and images are reported last. */
+export function refuseFindings(scope: Scope, findings: readonly Finding[], { onFailure }: StackOptions): void {
+  const problems = findings.filter(errorOf);
+  const others = problems.filter(({ code }) => !ofFit.includes(code));
+  const { before, after } = flagsFor(others);
+  const wording = { separator: "\n", before: ["Nothing was changed.", ...before], after } as const;
+  const [code] = others.map(errorOf);
+  if (code) throw refusal(code, others, wording);
+  if (problems.length === 0) return;
+  for (const { subject: service, message } of problems)
+    onFailure?.({ service, task: service, node: undefined, cause: message.replace(service, "it"), lastLines: [] });
+  const names = problems.map(({ subject }) => subject).join(", ");
+  const [what, verb] = typeof scope === "string" ? [`the stack ${scope}`, "deploy"] : [names, "go ahead"];
+  const later = `To ${verb} now and provide what is missing later, add --grace 30s.`;
+  throw refusal("stack.failed", problems, {
+    ...wording,
+    title: `${what} cannot work on these nodes\n`,
+    after: [later],
   });
 }
 

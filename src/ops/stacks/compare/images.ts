@@ -8,9 +8,8 @@ import { imageOf, labelOf, loginLabel, pushedNameOf } from "../../../swarm/stack
 import { forAll } from "../../../util/async/concurrency.ts";
 import { withDeadline } from "../../../util/async/deadline.ts";
 import { isBeltError, messageOf } from "../../../util/errors.ts";
-import { quoteArgument } from "../../../util/process/shell.ts";
+import { belt, type Finding, finding } from "../../../util/finding.ts";
 import { distributionCall } from "../desired.ts";
-import type { Misfit } from "../fit.ts";
 import type { StackPlan } from "../plan.ts";
 import { nodeNames } from "./finding.ts";
 import type { Subject } from "./subject.ts";
@@ -28,8 +27,8 @@ export async function missingImages(
   context: LiveCluster,
   { subjects, ...setting }: Setting & { readonly subjects: readonly Subject[] },
   signal: AbortSignal,
-): Promise<readonly Misfit[]> {
-  const found = await forAll(subjects, async (subject): Promise<readonly Misfit[]> => {
+): Promise<readonly Finding[]> {
+  const found = await forAll(subjects, async (subject): Promise<readonly Finding[]> => {
     const { name, spec, before, mayRunOn } = subject;
     const image = imageOf(spec);
     const { isInPlace, desired } = setting.plan;
@@ -49,11 +48,11 @@ export async function missingImages(
     const risk = isCertain
       ? "no new task can start"
       : `on nodes that cannot pull it, ${isInPlace ? "new tasks will fail to start" : "the update may stop the old tasks and fail to start new ones"}`;
-    const cause = `${isInPlace ? "uses" : "changes to"} the image ${image}, which ${facts.join("; it ")}: ${risk}`;
+    const message = `${name} ${isInPlace ? "uses" : "changes to"} the image ${image}, which ${facts.join("; it ")}: ${risk}`;
     const fix = isInPlace
-      ? `To send the same image to the nodes from a computer that has it, run: belt push ${quoteArgument(pushedNameOf(spec) ?? image)}.`
-      : `Check the image's name. To send a local image to the nodes, deploy with --push, or run: belt push ${quoteArgument(image)}.`;
-    return [{ name, cause, fix, isCertain }];
+      ? `To send the same image to the nodes from a computer that has it, run: ${belt("push", pushedNameOf(spec) ?? image)}.`
+      : `Check the image's name. To send a local image to the nodes, deploy with --push, or run: ${belt("push", image)}.`;
+    return [finding(isCertain ? "problem" : "warning", "placement.no-image", name, message, fix)];
   });
   return found.flat();
 }

@@ -2,10 +2,11 @@ import type { RawObject } from "../../../swarm/engine.ts";
 import { objectOf } from "../../../swarm/stacks/live.ts";
 import { listAt, nameOf, referencesIn, stackLabel, valueAt } from "../../../swarm/stacks/spec.ts";
 import { objectAt } from "../../../swarm/tasks/previous-spec.ts";
+import { belt, type Finding, finding, problem, warning } from "../../../util/finding.ts";
 import { networksOverlap, parseIpv4Network } from "../../../util/net/ipv4-network.ts";
 import { differences, optionText } from "../differences.ts";
 import type { StackPlan } from "../plan.ts";
-import { type Finding, nextName, unequalSettings } from "./finding.ts";
+import { nextName, unequalSettings } from "./finding.ts";
 
 /** Compares a stack's networks with the swarm's. Docker never changes one that exists, and says nothing. Pure. */
 export function compareNetworks(plan: StackPlan): readonly Finding[] {
@@ -55,12 +56,14 @@ function changed({ live, writes }: StackPlan, exists: RawObject, spec: RawObject
   if (all.length === 0) return [];
   const next = nextName(name, (one) => objectOf(live, { kind: "network", name: one }) !== undefined);
   const fix = overlap(spec, exists)
-    ? `A new network cannot use the same subnet while the old network exists. Remove the stack (its volumes are kept), then deploy again: belt stack rm ${live.name}`
+    ? `A new network cannot use the same subnet while the old network exists. Remove the stack (its volumes are kept), then deploy again: ${belt("stack rm", live.name)}`
     : `To move the services to a new network, give the network "name: ${next}" in the Compose file.`;
   const found = `the network ${name} differs from the Compose files, and Docker cannot change a network: ${all.join("; ")}`;
   // Neither plain docker nor 0.2.0, whose revisions have no `changes`, recorded a deploy that changed only a network.
   const wasDeployed = isSameNetwork(deployed, spec) || (live.content?.changes === undefined && writes.length === 0);
-  return [{ found, fix, isExisting: true, refusal: settings.length > 0 && !wasDeployed ? "usage.invalid" : undefined }];
+  return [
+    finding(settings.length > 0 && !wasDeployed ? "problem" : "warning", "stack.network-differs", name, found, fix),
+  ];
 }
 
 /** An empty `encrypted` turns encryption on. */
@@ -71,20 +74,15 @@ function optionOf(network: RawObject, key: string): string | undefined {
 
 /** Docker creates these without an error; no task ever gets an address in them. */
 function uncreatable({ live, desired }: StackPlan, spec: RawObject): readonly Finding[] {
-  const [name, refusal] = [nameOf(spec), "usage.invalid" as const];
+  const name = nameOf(spec);
   if (live.localNetworks?.includes(name)) {
     const found = `the network ${name} cannot be created: a manager has a local network of that name`;
-    return [{ found, fix: "Give the network another name in the Compose file.", refusal }];
+    return [problem("stack.network-name-taken", name, found, "Give the network another name in the Compose file.")];
   }
   if (/^(?:bridge|host|ipvlan|macvlan|null)$/.test(String(spec["Driver"]))) {
     const found = `the network ${name} has the driver ${spec["Driver"]}, which creates a single-node network that services cannot use`;
-    return [
-      {
-        found,
-        fix: "Write driver: overlay, or create the network yourself with --scope swarm and mark it external.",
-        refusal,
-      },
-    ];
+    const fix = "Write driver: overlay, or create the network yourself with --scope swarm and mark it external.";
+    return [problem("stack.network-driver", name, found, fix)];
   }
   const others = [
     ...live.objects.flatMap(({ settings }) => (settings?.["Driver"] === "overlay" ? [settings] : [])),
@@ -93,7 +91,7 @@ function uncreatable({ live, desired }: StackPlan, spec: RawObject): readonly Fi
   const other = others.find((one) => overlap(spec, one));
   if (!other) return [];
   const found = `the subnet ${subnetsOf(spec).join(" ")} of the network ${name} overlaps ${subnetsOf(other).join(" ")} of ${nameOf(other)}`;
-  return [{ found, fix: "Choose another subnet, or leave the choice to the swarm.", refusal }];
+  return [problem("stack.subnet-overlap", name, found, "Choose another subnet, or leave the choice to the swarm.")];
 }
 
 /** They are never removed unasked: plain containers and stacks yet to come may rely on them. */
@@ -102,10 +100,14 @@ function leftOver({ live, content }: StackPlan): readonly Finding[] {
   return live.objects
     .filter(({ kind, labels }) => kind === "network" && labels[stackLabel] === live.name)
     .filter(({ id, name }) => !used.some((one) => one.kind === "network" && [id, name].includes(one.name)))
-    .map(({ name }) => ({
-      found: `the network ${name} is no longer used by any service, and is not removed automatically`,
-      fix: `To remove it after the deploy: belt docker network rm ${name}`,
-    }));
+    .map(({ name }) =>
+      warning(
+        "stack.network-unused",
+        name,
+        `the network ${name} is no longer used by any service, and is not removed automatically`,
+        belt("docker network rm", name).explained("To remove it after the deploy: "),
+      ),
+    );
 }
 
 function subnetsOf(network: RawObject): readonly string[] {

@@ -4,9 +4,10 @@ import type { RawObject, SwarmNode } from "../../../swarm/engine.ts";
 import { modeOf, replicasOf, valueAt } from "../../../swarm/stacks/spec.ts";
 import { tasksOnNode } from "../../../swarm/tasks/on-node.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
+import { belt, type Finding, finding, warning } from "../../../util/finding.ts";
 import { claimsOf, sharedClaims } from "../claims.ts";
 import type { StackPlan } from "../plan.ts";
-import { type Finding, nodeNames } from "./finding.ts";
+import { nodeNames } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 
 interface Setting {
@@ -33,13 +34,13 @@ export async function takenHostPorts(setting: Setting, signal: AbortSignal): Pro
       const taken = rivals.map((rival) => `; ${rival.name} uses the port on ${nodeNames(rival.nodes)}`).join("");
       const found = `${name} needs ${titles} on ${needed} of its nodes, but the port is available on ${room}${taken}`;
       const fix = "Publish another port, or change the constraints or the replicas.";
-      return [{ found, fix, refusal: setting.expectsNode(spec) ? undefined : "stack.failed" }];
+      return [finding(setting.expectsNode(spec) ? "warning" : "problem", "placement.port-taken", name, found, fix)];
     }
     const keepsPort = sharedClaims(ports, before ?? {}).length > 0;
     const isFull = free.every((node) => runsOn.includes(node));
     if (!(isReplaced && keepsPort && isFull && valueAt(spec, "UpdateConfig", "Order") === "start-first")) return [];
     const found = `${name} updates with order: start-first, but new tasks cannot start while the old tasks hold ${titles} on all its nodes`;
-    return [{ found, fix: 'Write "order: stop-first" in its update_config.' }];
+    return [warning("placement.port-held", name, found, 'Write "order: stop-first" in its update_config.')];
   });
   return (await Promise.all(found)).flat();
 }
@@ -83,11 +84,12 @@ export function unappliedPlacement(
   const most = Number(valueAt(spec, "TaskTemplate", "Placement", "MaxReplicas")) || Number.POSITIVE_INFINITY;
   const isShrunk = changed.some(({ path, from, to }) => path.endsWith(".Replicas") && Number(to) < Number(from));
   const crowded = isShrunk ? [] : runsOn.filter((node) => tasksOn(node) > most);
-  const fix = `To reschedule its tasks: belt service restart ${name}`;
-  if (crowded.length > 0)
-    return [
-      { found: `${name} keeps more tasks on ${nodeNames(crowded)} than its max_replicas_per_node of ${most}`, fix },
-    ];
+  const fix = belt("service restart", name).explained("To reschedule its tasks: ");
+  if (crowded.length > 0) {
+    const message = `${name} keeps more tasks on ${nodeNames(crowded)} than its max_replicas_per_node of ${most}`;
+    return [warning("placement.not-applied", name, message, fix)];
+  }
   if (!changed.some(({ path, to }) => path.endsWith("Placement.Preferences") && to)) return [];
-  return [{ found: `the new placement preferences of ${name} do not move tasks that are already running`, fix }];
+  const message = `the new placement preferences of ${name} do not move tasks that are already running`;
+  return [warning("placement.not-applied", name, message, fix)];
 }

@@ -1,7 +1,7 @@
 import { isJob, isMigration, replicasOf } from "../../../swarm/stacks/spec.ts";
+import { belt, type Finding, problem, warning } from "../../../util/finding.ts";
 import type { StackPlan } from "../plan.ts";
 import type { Sample } from "../sample.ts";
-import type { Finding } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 
 /** Finds what any write to a service disturbs: it stops the current run of a job, and resumes a paused update. Pure. */
@@ -17,16 +17,13 @@ export function disturbedWork(
     // A job that the swarm keeps starting would never let its fix in.
     const { state, failures } = verdicts.get(name) ?? {};
     const isAtWork = runs && state !== "overrun" && failures?.length === 0;
-    if (isAtWork && (isMigration(live.spec) || (plan.isInPlace && isJob(spec))))
-      return {
-        found: `the job ${name} is still running, and would be stopped in the middle of its work`,
-        fix: `Wait until "belt ps ${name}" shows that it has ended.`,
-        refusal: "guard.data",
-      };
+    if (isAtWork && (isMigration(live.spec) || (plan.isInPlace && isJob(spec)))) {
+      const message = `the job ${name} is still running, and would be stopped in the middle of its work`;
+      const fix = `Wait until "${belt("ps", name)}" shows that it has ended.`;
+      return problem("data.job-running", name, message, fix);
+    }
     if (!plan.isInPlace || !live.update.endsWith("paused") || replicasOf(spec) === 0) return [];
-    return {
-      found: `the last update of ${name} is paused, and Docker resumes it with any change to the service`,
-      fix: `To undo that update: belt rollback ${name}`,
-    };
+    const message = `the last update of ${name} is paused, and Docker resumes it with any change to the service`;
+    return warning("stack.update-paused", name, message, `To undo that update: ${belt("rollback", name)}`);
   });
 }

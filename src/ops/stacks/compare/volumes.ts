@@ -6,10 +6,10 @@ import type { EngineVolume, SwarmNode } from "../../../swarm/engine.ts";
 import { hostNameOf } from "../../../swarm/machine-name.ts";
 import { modeOf, stackLabel } from "../../../swarm/stacks/spec.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
-import { quoteArgument } from "../../../util/process/shell.ts";
+import { belt, type Command, type Finding, finding } from "../../../util/finding.ts";
 import { optionText, replacesTasks } from "../differences.ts";
 import { askEach, type Disks } from "./disks.ts";
-import { type Finding, nextName, nodeNames, unequalSettings } from "./finding.ts";
+import { nextName, nodeNames, unequalSettings } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 
 /** Compares what services mount with the nodes. An engine takes any volume of the right name, and makes an empty one if it has none. */
@@ -67,13 +67,10 @@ async function compareVolume(
   if (to !== undefined) {
     const hostname = hostNameOf(to, all);
     const former = markers.map(({ node }) => node);
-    return [
-      {
-        found: `${subject.name} cannot start on ${nodeNames(former)}: the volume ${mount.source} was moved to ${to}`,
-        fix: `Give the service the constraint node.hostname==${hostname}`,
-        refusal: cannotAvoid(subject, former) ? "guard.data" : undefined,
-      },
-    ];
+    const message = `${subject.name} cannot start on ${nodeNames(former)}: the volume ${mount.source} was moved to ${to}`;
+    const fix = `Give the service the constraint node.hostname==${hostname}`;
+    const severity = cannotAvoid(subject, former) ? "problem" : "warning";
+    return [finding(severity, "data.volume-moved", subject.name, message, fix)];
   }
   if (isExternal(mount)) {
     const lacking = answers.filter(({ node, answer }) => answer && !copies.some((one) => one.node === node));
@@ -99,12 +96,10 @@ async function compareVolume(
     const wasDeployed =
       !isNew(subject, mount) && (!subject.isPlacedAnew || some.every(({ node }) => subject.runsOn.includes(node)));
     const nodes = nodeNames([...new Set(some.map(({ node }) => node))]);
-    return {
-      found: `the volume ${mount.source} on ${nodes} differs from the Compose files, and Docker cannot change a volume: ${text}`,
-      fix: `To get a new volume, give it "name: ${next}" in the Compose file; the old volume keeps its data. To use the existing volume, write its current settings in the Compose file.`,
-      isExisting: true,
-      refusal: isFalse && !wasDeployed ? "usage.invalid" : undefined,
-    };
+    const message = `the volume ${mount.source} on ${nodes} differs from the Compose files, and Docker cannot change a volume: ${text}`;
+    const fix = `To get a new volume, give it "name: ${next}" in the Compose file; the old volume keeps its data. To use the existing volume, write its current settings in the Compose file.`;
+    const severity = isFalse && !wasDeployed ? "problem" : "warning";
+    return finding(severity, "stack.volume-differs", mount.source, message, fix);
   });
 }
 
@@ -142,13 +137,9 @@ function missingVolume(
 ): readonly Finding[] {
   if (lacking.length === 0 || source.includes("{{")) return [];
   const isCertain = cannotAvoid(subject, lacking);
-  return [
-    {
-      found: `the external volume ${source} is missing on ${nodeNames(lacking)}, where ${subject.name} ${isCertain ? "would" : "may"} start with an empty volume${homes.length > 0 ? `; it exists on ${nodeNames(homes)}` : ""}`,
-      fix: `Constrain the service to nodes that have the volume, or create it: ${onNodes(lacking, `docker volume create ${source}`)}`,
-      refusal: homes.length > 0 ? "usage.invalid" : undefined,
-    },
-  ];
+  const message = `the external volume ${source} is missing on ${nodeNames(lacking)}, where ${subject.name} ${isCertain ? "would" : "may"} start with an empty volume${homes.length > 0 ? `; it exists on ${nodeNames(homes)}` : ""}`;
+  const fix = `Constrain the service to nodes that have the volume, or create it: ${onNodes(lacking, "docker", "volume", "create", source)}`;
+  return [finding(homes.length > 0 ? "problem" : "warning", "stack.volume-missing", source, message, fix)];
 }
 
 /** Unlike `docker run`, a service does not create the source of a bind mount: its task is rejected after the old one has stopped. */
@@ -164,14 +155,13 @@ async function missingPaths(subject: Subject, all: readonly Subject[], disks: Di
     // Another service of the stack may create it while this one is retried.
     const makers = all.flatMap((other) => (other === subject ? [] : other.mounts.filter((one) => !one.isReadOnly)));
     const mayAppear = makers.some(({ hostPath = usualRoot }) => path.startsWith(`${hostPath}/`.replace("//", "/")));
-    return {
-      found: `${subject.name} mounts ${path}, which is missing on ${nodeNames(lacking)}`,
-      fix: `Correct the path or the constraints. Even a relative source is a path on the node, and belt does not send local files: put them under "configs", or copy them with: belt scp FILE NAME:/srv/. To create an empty folder there: ${onNodes(lacking, `mkdir -p ${quoteArgument(path)}`)}`,
-      refusal: cannotAvoid(subject, lacking) && !mayAppear ? "stack.failed" : undefined,
-    };
+    const message = `${subject.name} mounts ${path}, which is missing on ${nodeNames(lacking)}`;
+    const fix = `Correct the path or the constraints. Even a relative source is a path on the node, and belt does not send local files: put them under "configs", or copy them with: belt scp FILE NAME:/srv/. To create an empty folder there: ${onNodes(lacking, "mkdir", "-p", path)}`;
+    const severity = cannotAvoid(subject, lacking) && !mayAppear ? "problem" : "warning";
+    return finding(severity, "placement.path-missing", subject.name, message, fix);
   });
 }
 
-function onNodes(nodes: readonly SwarmNode[], command: string): string {
-  return `belt ssh --sudo ${quoteArgument(nodeNames(nodes))} -- ${command}`;
+function onNodes(nodes: readonly SwarmNode[], ...argv: readonly string[]): Command {
+  return belt("ssh --sudo", nodeNames(nodes), "--", ...argv);
 }

@@ -3,8 +3,8 @@ import type { RawObject } from "../../../swarm/engine.ts";
 import { fitsOn, modeOf, nameOf, replicasOf, valueAt } from "../../../swarm/stacks/spec.ts";
 import { moveLabel } from "../../../swarm/tasks/moving.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
+import { belt, type Finding, finding } from "../../../util/finding.ts";
 import type { StackPlan } from "../plan.ts";
-import type { Finding } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 
 /**
@@ -27,11 +27,9 @@ export function secondWriters(plan: StackPlan, subjects: readonly Subject[]): re
       ...startingFirst(subject, written),
       ...replicas(subject, written),
       ...otherServices(plan, subject, written),
-    ].map(({ found, fix, refusal }) => ({
-      found,
-      fix: `${fix} ${allowing}`,
-      refusal: isForbidden ? refusal : undefined,
-    }));
+    ].map(
+      (one): Finding => ({ ...one, fix: `${one.fix} ${allowing}`, severity: isForbidden ? one.severity : "warning" }),
+    );
   });
 }
 
@@ -55,11 +53,9 @@ function startingFirst(subject: Subject, written: readonly SpecMount[]): readonl
   return settings.flatMap(({ key, name: setting, when, isUsed }) => {
     const startsFirst = (one: RawObject): boolean => valueAt(one, key, "Order") === "start-first";
     if (!startsFirst(spec) || (!isUsed && startsFirst(before))) return [];
-    return {
-      found: `${name} has ${setting}.order: start-first, so during ${when} two of its tasks may write to ${titles(written)} at once`,
-      fix: `Change it to "order: stop-first".`,
-      refusal: isUsed ? "guard.data" : undefined,
-    };
+    const message = `${name} has ${setting}.order: start-first, so during ${when} two of its tasks may write to ${titles(written)} at once`;
+    const fix = `Change it to "order: stop-first".`;
+    return finding(isUsed ? "problem" : "warning", "data.start-first", name, message, fix);
   });
 }
 
@@ -80,13 +76,9 @@ function replicas(
   const isCertain = count > nodes || shared.some(({ isLocal }) => !isLocal);
   const apart =
     nodes > 1 && shared.some(({ isLocal }) => isLocal) ? ", and replicas on different nodes see different files" : "";
-  return [
-    {
-      found: `${name} gets ${count} replicas: they ${isCertain ? "" : "may "}write to ${titles(shared)} at once${apart}`,
-      fix: 'Write "replicas: 1", or put {{.Task.Slot}} into the name of the volume to give each replica its own.',
-      refusal: isCertain ? "guard.data" : undefined,
-    },
-  ];
+  const message = `${name} gets ${count} replicas: they ${isCertain ? "" : "may "}write to ${titles(shared)} at once${apart}`;
+  const fix = 'Write "replicas: 1", or put {{.Task.Slot}} into the name of the volume to give each replica its own.';
+  return [finding(isCertain ? "problem" : "warning", "data.shared-by-replicas", name, message, fix)];
 }
 
 /** Services that were deployed together share by design. One that joins later may be a copy, or the same stack under a new name. */
@@ -109,12 +101,10 @@ function otherServices(
     );
     if (shared.length === 0) return [];
     const isTwin = !own.includes(other) && other.name.endsWith(name.slice(live.name.length));
-    return {
-      found: `${name} would write to ${titles(shared)} at the same time as ${other.name}`,
-      fix: isTwin
-        ? `If ${name} replaces that service, remove the old service first with "belt docker service rm ${other.name}".`
-        : "If the service only reads these files, mount them with :ro.",
-      refusal: isTwin ? "guard.data" : undefined,
-    };
+    const message = `${name} would write to ${titles(shared)} at the same time as ${other.name}`;
+    const fix = isTwin
+      ? `If ${name} replaces that service, remove the old service first with "${belt("docker service rm", other.name)}".`
+      : "If the service only reads these files, mount them with :ro.";
+    return finding(isTwin ? "problem" : "warning", "data.shared-by-services", name, message, fix);
   });
 }

@@ -6,6 +6,7 @@ import { usualRoot } from "../../../core/hosts/swarm-state.ts";
 import { refuseHalted } from "../../../swarm/tasks/data-spec.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { belt, type Finding, problem } from "../../../util/finding.ts";
 import { whyMisfit, whyUnstoppable } from "../services.ts";
 import { companionsOf, type Mounter, mountsAmong, refuseMoving, type Survey, servicesOn } from "../survey.ts";
 import { incomingName, lackOfRoom, type Room, roleOf, type VolumeHost } from "../volume-host.ts";
@@ -78,27 +79,21 @@ export async function loadOf(seen: Survey, from: VolumeHost, volume: string, sig
   return { from, volumes, services, size };
 }
 
-/** Why a machine cannot take a load, and the way out. */
-export interface Obstacle {
-  readonly why: string;
-  readonly hint: string;
-}
-
 /** What keeps a machine from taking a load besides those that are `coming` already. @throws BeltError `usage.invalid` without rsync. */
 export async function obstacleAt(
   seen: Survey,
   to: VolumeHost,
   { load, coming = [] }: { readonly load: Load; readonly coming?: readonly Load[] },
   signal: AbortSignal,
-): Promise<Obstacle | undefined> {
+): Promise<Finding | undefined> {
   const { from, volumes, services } = load;
   const all = [...coming, load];
-  const found = (why: string | undefined, hint = "Choose another node."): Obstacle | undefined =>
-    why ? { why, hint } : undefined;
+  const found = (message: string, fix = "Choose another node."): Finding =>
+    problem("data.unfit-target", to.name, message, fix);
   if (services.length > 0 && !(to.node && isOpen(to.node)))
     return found(
       `${to.name} takes no tasks`,
-      `Choose another node, or if it is drained: belt swarm activate ${to.name}`,
+      `Choose another node, or if it is drained: ${belt("swarm activate", to.name)}`,
     );
   const misfit =
     to.node &&
@@ -118,7 +113,7 @@ export async function obstacleAt(
     if ((await to.measure([name], signal)).files > 0)
       return found(
         `${to.name} has a volume ${name} with data`,
-        `If that copy is not needed: belt volume rm ${name} --node ${to.name}`,
+        `If that copy is not needed: ${belt("volume rm", name, "--node", to.name)}`,
       );
   }
   const paths = services.flatMap(({ mounts }) =>
@@ -151,5 +146,5 @@ export async function obstacleAt(
     return found(`only one of ${from.name} and ${to.name} runs with userns-remap`);
   const needed = (key: keyof Room): number => all.reduce((sum, { size }) => sum + size[key], -arrived[key]);
   const lack = lackOfRoom(to.name, { bytes: needed("bytes"), files: needed("files") }, free);
-  return found(lack, `Choose another node, or make room there: belt prune ${to.name}`);
+  return lack ? found(lack, `Choose another node, or make room there: ${belt("prune", to.name)}`) : undefined;
 }

@@ -127,7 +127,7 @@ async function assign(
         assigned.set(load, to);
         break;
       }
-      reasons.push(obstacle.why);
+      reasons.push(obstacle.message);
     }
     if (!assigned.has(load))
       throw new BeltError(

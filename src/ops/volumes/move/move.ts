@@ -3,6 +3,7 @@ import { conclude } from "../../../core/run/outcome.ts";
 import { RunResults } from "../../../core/run/results.ts";
 import type { Outcome } from "../../../state/result.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { refusal } from "../../../util/finding.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { type Move, moveCommand } from "../record.ts";
 import { usualStartMs } from "../services.ts";
@@ -94,7 +95,7 @@ async function decide(
   if (from === to) return {};
   const load = await loadOf(seen, from, volume, signal);
   const obstacle = await obstacleAt(seen, to, { load }, signal);
-  if (obstacle) throw new BeltError("guard.data", `cannot move ${volume}: ${obstacle.why}`, { hint: obstacle.hint });
+  if (obstacle) throw refusal("guard.data", [obstacle], { title: `cannot move ${volume}: ` });
   return { move: moveOf(context, load, to), bytes: load.size.bytes };
 }
 

@@ -28,7 +28,7 @@ const silent: SwarmToJoin = { ...ours, nodes: async () => undefined };
 const told = async (local: LocalSwarm | undefined, swarm: SwarmToJoin, change = {}): Promise<string> => {
   const host = { machine, facts: { ...bareHost, ...change }, local };
   const found = await joinObstacles(host, swarm, AbortSignal.timeout(60_000));
-  return found.map(({ what }) => what).join("; ");
+  return found.map(({ message }) => message).join("; ");
 };
 
 it.each<[string, LocalSwarm | undefined, SwarmToJoin]>([
@@ -49,8 +49,8 @@ it.each<[string, LocalSwarm, SwarmToJoin, string]>([
   ["works in another one than the cluster's", { ...worker, nodeId: "n-x" }, ours, "node1 is in another swarm: "],
   ["waits for its unlock key", { ...out, state: "locked" }, fresh, "its swarm state is locked"],
   ["looks for its managers", { ...worker, state: "pending" }, fresh, "still trying to reach 10.9.9.9:2377"],
-])("a host may not join that %s", async (_, local, swarm, what) => {
-  expect(await told(local, swarm)).toContain(what);
+])("a host may not join that %s", async (_, local, swarm, message) => {
+  expect(await told(local, swarm)).toContain(message);
 });
 
 it("a host in a swarm has to say which one, and needs the address that the file asks for", async () => {

@@ -7,6 +7,7 @@ import { hostNetworkIn } from "../../../../src/core/hosts/inspect/host-network.t
 import { daemonJsonFile, fitFile, ownedFile } from "../../../../src/core/hosts/steps/paths.ts";
 import type { StepContext } from "../../../../src/core/hosts/steps/step.ts";
 import { surroundingsOf } from "../../../../src/core/plan/bridge-pools.ts";
+import { reportOf } from "../../../../src/util/finding.ts";
 import { Secret } from "../../../../src/util/secret.ts";
 import { ScriptedConnection } from "../../../support/scripted-connection.ts";
 import { anyEngine, bareHost, contextOver, engineThat, machine } from "../../../support/step-context.ts";
@@ -119,8 +120,10 @@ describe("the MTU of a new engine", () => {
   it("is reported if other nodes have a larger one, or cannot be told", () => {
     const node = (name: string, link: number, engineVersion = "26.1.5") =>
       fitnessByLabel({ name, link, engineVersion }, anyEngine);
-    expect(misfitsOf([node("mg1", 1400), node("node1", 1400)])).toEqual([]);
-    expect(misfitsOf([node("mg1", 1500), node("node1", 1400), node("node2", 1400, "20.10.24")])).toMatchObject([
+    expect(misfitsOf([node("mg1", 1400), node("node1", 1400)]).map(reportOf)).toEqual([]);
+    expect(
+      misfitsOf([node("mg1", 1500), node("node1", 1400), node("node2", 1400, "20.10.24")]).map(reportOf),
+    ).toMatchObject([
       { what: expect.stringContaining("MTU of 1400, but overlay networks on mg1 use a larger MTU") },
       {
         what: expect.stringContaining(

@@ -1,0 +1,52 @@
+import type { ErrorCode } from "./errors.ts";
+
+/** Never rename one: scripts branch on them. A test compares them with docs/reference/findings.md, which explains them. */
+export type FindingCode =
+  | ErrorCode
+  | "ok"
+  | `${string}.unknown`
+  | `address.${"unreachable" | "blocked"}`
+  | `backup.${"missing" | "overdue" | "old-keys" | "volumes-missing" | "volumes-overdue"}`
+  | `balancer.${"missing" | "no-targets" | "left-out" | "empty-groups" | "check-fails" | "port-unpublished"}`
+  | "balancer.port-partly-published"
+  | `certificates.${"expired" | "expiring" | "external-ca" | "ca-lost" | "ca-outdated" | "rotation-interrupted"}`
+  | `certificates.${"rotation-pending" | "old-ca-trusted" | "old-keys-restored"}`
+  | "clocks.skewed"
+  | `cluster.${"namesake" | "at-risk"}`
+  | "container.not-starting"
+  | `data.${"destroyed" | "left" | "may-move" | "moved-away" | "stranded" | "unmounted" | "service-removed"}`
+  | `data.${"of-other-stack" | "volume-moved" | "unfit-target" | "job-running" | "start-first" | "shared-by-replicas"}`
+  | "data.shared-by-services"
+  | `disks.${"full" | "nearly-full"}`
+  | `drifted.${"machine" | "engine" | "role" | "data-path-port" | "address-pools"}`
+  | `engine.${"stopped" | "hung" | "api-error" | "no-containerd"}`
+  | `engines.${"known-fault" | "outdated-runtime" | "disabled" | "mtu-too-large" | "no-default-mtu"}`
+  | `engines.${"unrotated-logs" | "upgrade-cuts-overlays"}`
+  | `host.${"boot-settings" | "bridge-overlap" | "drops-input" | "live-restore" | "same-machine-id" | "unread-swarm"}`
+  | "host-key.refused"
+  | `local.${"state-folder" | "no-selection" | "no-docker-client" | "docker" | "not-linux" | "not-root" | "packages"}`
+  | `local.${"kernel-module" | "low-disk" | "low-memory"}`
+  | `login.${"refused" | "failed"}`
+  | `machine.${"orphan" | "unnamed" | "copy" | "exposed"}`
+  | `managers.${"degraded" | "quorum-lost" | "silent" | "locked" | "even" | "too-small" | "state-damaged"}`
+  | `managers.${"state-differs" | "state-unknown" | "old-swarm"}`
+  | `membership.${"not-joined" | "inactive" | "no-gossip" | "failed"}`
+  | `network.${"detached" | "names" | "no-traffic" | "mtu" | "outbound"}`
+  | `node.${"ghost" | "stranger" | "held"}`
+  | "nodes.watcher-exposed"
+  | `paths.${"closed" | "mtu"}`
+  | `placement.${"no-node" | "node-expected" | "drained-nodes" | "no-image" | "path-missing" | "port-taken"}`
+  | `placement.${"port-held" | "not-applied"}`
+  | `port.${"unreachable" | "blocked" | "refused"}`
+  | `provider.${"advice" | "not-running" | "no-machine"}`
+  | `quorum.${"failed" | "rotation-stuck"}`
+  | `requirement.${"provider" | "unseen-machines" | "swarm" | "masked-unit"}`
+  | `resources.${"billed" | "caveat"}`
+  | `services.${"short" | "not-scheduled" | "overrun" | "unclear"}`
+  | `ssh.${"key-added" | "key-removed"}`
+  | `stack.${"network-differs" | "volume-differs" | "network-name-taken" | "network-driver" | "subnet-overlap"}`
+  | `stack.${"network-full" | "network-unused" | "content-differs" | "content-unknown" | "content-not-shared"}`
+  | `stack.${"volume-missing" | "port-closed" | "update-paused"}`
+  | "sudo.refused"
+  | `swarm.${"external-ca" | "small-ingress"}`
+  | `watcher.${"paused" | "silent" | "stalled" | "file-not-applied" | "other-file" | "no-reservations"}`;
