@@ -319,3 +319,21 @@ it("says that a relative bind source is not sent", async () => {
   const { hint } = await failure({ web: app(1, { volumes: ["./site:/site"] }) });
   expect(hint).toMatch(/belt does not send local files.*configs.*belt scp/);
 });
+
+it("a diff names the revisions and secrets that the deploy then deletes", async () => {
+  const forecast = [];
+  for (let round = 1; round <= 7; round++) {
+    await writeFile(path.join(world.folder, "key"), `key ${round}`);
+    const stack = await files({ web: app(1, { secrets: ["key"] }) }, {}, { secrets: { key: { file: "key" } } });
+    if (round === 7) {
+      byHand(replicas, 2); // stored as a revision of its own
+      await world.wait(60_000);
+    }
+    const { deletes = [] } = await world.with((cluster) => cluster.stacks.diff(stack, signal));
+    const before = stacks.stored();
+    await stacks.deploy(stack);
+    expect(before.filter((id) => !stacks.stored().includes(id))).toHaveLength(deletes.length);
+    forecast.push(...deletes.map(({ kind, name }) => (kind === "revision" ? name : kind)));
+  }
+  expect(forecast).toEqual(["1", "secret", "2", "3", "secret", "secret"]);
+});

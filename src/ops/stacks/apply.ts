@@ -20,6 +20,7 @@ import {
   markRevision,
   packed,
   type Revision,
+  surplus,
 } from "../../swarm/stacks/revisions.ts";
 import { isJob, isMigration, modeOf, nameOf, valueAt, withReferences, withValue } from "../../swarm/stacks/spec.ts";
 import { pinnedLike, refuseHalted } from "../../swarm/tasks/data-spec.ts";
@@ -40,10 +41,10 @@ import { keepingStack } from "./lease.ts";
 import { stagesOf } from "./migrations.ts";
 import { loginHash, type StackPlan } from "./plan.ts";
 import { push } from "./push.ts";
-import { removedHaveStopped, removeObject, removeUnneeded } from "./remove.ts";
+import { removedHaveStopped, removeObject, removeUnneeded, unneededIn } from "./remove.ts";
 import { isUnstarted, runMigration } from "./run-migration.ts";
 import { sampler } from "./sample.ts";
-import type { StackOptions } from "./types.ts";
+import type { StackDiff, StackOptions } from "./types.ts";
 import { writeService } from "./write-service.ts";
 
 /** A plan to carry out. */
@@ -116,11 +117,7 @@ export async function applyStack(context: LiveCluster, request: Applying, signal
   // A rollback leaves migrations alone, and has said so.
   const kept = keeps.filter((name) => applying.restores === undefined || !isJob(live.services.get(name)?.spec ?? {}));
   const left = `services that are no longer in the Compose files were kept: ${kept.join(", ")}; to remove them, deploy with --prune`;
-  for (const message of [
-    ...findings.map(findingText),
-
-    ...(kept.length > 0 && !unselected ? [left] : []),
-  ]) {
+  for (const message of [...findings.map(findingText), ...(kept.length > 0 && !unselected ? [left] : [])]) {
     emit(context, { event: "note", message });
     applying.onWarning?.(message);
   }
@@ -299,33 +296,12 @@ function writesOf({ writes, desired, live }: StackPlan, verdicts: ReadonlyMap<st
   });
 }
 
-/** Stores the plan's revision, or reuses the newest revision if that is identical, and returns its number. */
-async function beginRevision(
-  context: LiveCluster,
-  {
-    plan: { live, content, desired, keeps },
-    managers,
-    restores,
-    verdicts,
-  }: Applying & { readonly verdicts: ReadonlyMap<string, Verdict> },
-  signal: AbortSignal,
-): Promise<number> {
-  const {
-    name: stack,
-    revisions: [newest],
-  } = live;
-  const { clock, username, hostname } = context.deps;
-  if (newest && isSame(live.content, content) && !hasOtherNetworks(live.content, content)) {
-    const again = { stack, number: newest.number, state: "unfinished" } as const;
-    if (!isGood(newest)) await markRevision(managers.configs, again, signal);
-    return newest.number;
-  }
-  let number = newest?.number ?? 0;
-  const add = async (data: Buffer, rest: Pick<Revision, "state" | "by" | "restores">): Promise<void> => {
-    number += 1;
-    const revision = { number, at: new Date(clock.now()).toISOString(), ...rest };
-    await despiteConflicts(() => addRevision(managers.configs, { stack, data, revision }, signal));
-  };
+/** Whether a plan needs a new revision, and one before it for the services as they were `found`. Pure. */
+function revisionsToStore(
+  { live, content, desired, keeps }: StackPlan,
+  verdicts: ReadonlyMap<string, Verdict>,
+): { readonly isNew: boolean; readonly found: Content; readonly storesFound: boolean } {
+  const [newest] = live.revisions;
   // Changes made with plain docker are stored as a revision first, so that a rollback returns to them.
   const found = {
     salt: content.salt,
@@ -337,6 +313,56 @@ async function beginRevision(
   const isKnownGood = !newest || (isGood(newest) && judged.every(([, verdict]) => isSettled(verdict)));
   const storesFound =
     isKnownGood && found.services.length > 0 && !isSame(live.content, found) && !isSame(content, found);
+  return { isNew: !isSame(live.content, content) || hasOtherNetworks(live.content, content), found, storesFound };
+}
+
+/** The stack's old revisions that make room for a plan's, and the secrets and configs that nothing needs then. Pure. */
+export function expiredBy({ plan, before }: Pick<Applying, "plan" | "before">): NonNullable<StackDiff["deletes"]> {
+  const { live, content } = plan;
+  const { isNew, storesFound } = revisionsToStore(plan, before.verdicts);
+  const [newest] = live.revisions;
+  if (!isNew || !newest) return [];
+  const going = surplus(storesFound ? [{ ...newest }, ...live.revisions] : live.revisions, live.name, 0);
+  const revisions = live.revisions.filter((one) => !going.includes(one));
+  const services = new Map(live.services);
+  for (const { spec } of plan.writes) {
+    const now = services.get(nameOf(spec));
+    if (now) services.set(now.name, { ...now, previous: undefined }); // its current spec takes that place
+  }
+  const dropped = going.map(({ number }) => ({ kind: "revision" as const, name: String(number) }));
+  try {
+    const objects = unneededIn({ ...live, revisions, services }, content.services);
+    return [...dropped, ...objects.map(({ kind, name }) => ({ kind, name }))];
+  } catch (error) {
+    if (!isBeltError(error, "state.damaged", "state.newer")) throw error;
+    return dropped; // a revision that cannot be read may need any of them, so a deploy deletes none
+  }
+}
+
+/** Stores the plan's revision, or reuses the newest revision if that is identical, and returns its number. */
+async function beginRevision(
+  context: LiveCluster,
+  { plan, managers, restores, verdicts }: Applying & { readonly verdicts: ReadonlyMap<string, Verdict> },
+  signal: AbortSignal,
+): Promise<number> {
+  const { live, content } = plan;
+  const { isNew, found, storesFound } = revisionsToStore(plan, verdicts);
+  const {
+    name: stack,
+    revisions: [newest],
+  } = live;
+  const { clock, username, hostname } = context.deps;
+  if (newest && !isNew) {
+    const again = { stack, number: newest.number, state: "unfinished" } as const;
+    if (!isGood(newest)) await markRevision(managers.configs, again, signal);
+    return newest.number;
+  }
+  let number = newest?.number ?? 0;
+  const add = async (data: Buffer, rest: Pick<Revision, "state" | "by" | "restores">): Promise<void> => {
+    number += 1;
+    const revision = { number, at: new Date(clock.now()).toISOString(), ...rest };
+    await despiteConflicts(() => addRevision(managers.configs, { stack, data, revision }, signal));
+  };
   const before = storesFound ? found : (live.content ?? found);
   const data = packed(content, imageChanges(before.services, content.services));
   if (storesFound) {

@@ -3,7 +3,7 @@ import { openSwarm } from "../../core/observe/open-swarm.ts";
 import type { Outcome } from "../../state/result.ts";
 import { readStack, withConfigs } from "../../swarm/stacks/live.ts";
 import { reportOf } from "../../util/finding.ts";
-import { type Applying, applyStack } from "./apply.ts";
+import { type Applying, applyStack, expiredBy } from "./apply.ts";
 import { askAhead, type Comparing, compareStack } from "./compare/compare.ts";
 import { Disks } from "./compare/disks.ts";
 import { findingText } from "./compare/finding.ts";
@@ -36,8 +36,13 @@ export async function diffWithWarnings(
 ): Promise<StackDiff> {
   const findings = await compareStack(context, comparing, signal);
   const refusals = findings.filter(({ severity }) => severity === "problem").map(findingText);
-  const diff = { ...diffOf(comparing.plan, findings.map(findingText)), ...(refusals.length > 0 && { refusals }) };
-  return findings.length > 0 ? { ...diff, findings: findings.map(reportOf) } : diff;
+  const deletes = expiredBy(comparing);
+  return {
+    ...diffOf(comparing.plan, findings.map(findingText)),
+    ...(refusals.length > 0 && { refusals }),
+    ...(findings.length > 0 && { findings: findings.map(reportOf) }),
+    ...(deletes.length > 0 && { deletes }),
+  };
 }
 
 /** Deploys a stack, and waits until its services have converged. */

@@ -4,6 +4,7 @@ import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import { listTasks } from "../../swarm/api/task-details.ts";
+import type { RawObject } from "../../swarm/engine.ts";
 import { type LiveObject, type LiveStack, listServices, objectOf, readStack } from "../../swarm/stacks/live.ts";
 import { contentOf } from "../../swarm/stacks/revisions.ts";
 import { contentLabel, type Kind, referencesIn, stackLabel } from "../../swarm/stacks/spec.ts";
@@ -60,21 +61,24 @@ export async function removedHaveStopped(
   return haveStopped === true;
 }
 
-/** Removes the secrets and configs that beltkit named after their content, once no revision and no service needs them. */
-export async function removeUnneeded(managers: OpenSwarm, live: LiveStack, signal: AbortSignal): Promise<void> {
+/** The secrets and configs that beltkit named after their content, and that no revision, service or `coming` spec needs. */
+export function unneededIn(live: LiveStack, coming: readonly RawObject[] = []): readonly LiveObject[] {
   const specs = [
+    ...coming,
     ...live.revisions.flatMap((revision) => contentOf(revision).services),
     ...[...live.services.values(), ...live.otherServices].flatMap(({ spec, previous = {} }) => [spec, previous]),
   ];
   const needed = new Set(specs.flatMap(referencesIn).map((reference) => objectOf(live, reference)));
   const isOurs = ({ name, labels }: LiveObject): boolean =>
     labels[stackLabel] === live.name && name.endsWith(`_${labels[contentLabel]}`);
-  await forAll(
-    live.objects.filter((one) => isOurs(one) && !needed.has(one)),
-    (one) =>
-      removeObject(managers, one, signal).catch((error: unknown) => {
-        if (!isBeltError(error, "engine.refused")) throw error; // something has just begun to use it
-      }),
+  return live.objects.filter((one) => isOurs(one) && !needed.has(one));
+}
+
+export async function removeUnneeded(managers: OpenSwarm, live: LiveStack, signal: AbortSignal): Promise<void> {
+  await forAll(unneededIn(live), (one) =>
+    removeObject(managers, one, signal).catch((error: unknown) => {
+      if (!isBeltError(error, "engine.refused")) throw error; // something has just begun to use it
+    }),
   );
 }
 

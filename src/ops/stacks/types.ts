@@ -85,6 +85,8 @@ export interface StackDiff {
   /** The findings behind the warnings, with their codes; absent if there are none. */
   readonly findings?: readonly FindingReport[];
   readonly services: readonly ServiceChange[];
+  /** The stack's old revisions, secrets and configs that a deploy deletes if it succeeds; absent if there are none. */
+  readonly deletes?: readonly { readonly kind: "revision" | "network" | "secret" | "config"; readonly name: string }[];
   /** The networks, secrets and configs to create. */
   readonly creates: readonly { readonly kind: "network" | "secret" | "config"; readonly name: string }[];
 }

@@ -90,6 +90,7 @@ async function previewIfDryRun(
   const diff = await diffOf(cluster.stacks);
   const lines = diffLines(diff, context);
   for (const line of lines) say(context, line);
+  for (const { kind, name } of diff.deletes ?? []) say(context, `- ${kind} ${name}`);
   for (const line of warningLines(diff)) say(context, line);
   endIfDryRun(context, lines.length > 0 ? `${would} with these changes` : `${would}, which changes no service's spec`);
 }

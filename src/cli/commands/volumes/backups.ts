@@ -3,7 +3,7 @@ import { bytesText } from "../../../util/text/bytes-text.ts";
 import { dryRun } from "../../arguments/options.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
-import { endIfDryRun, wouldDo } from "../../dry-run.ts";
+import { wouldDo } from "../../dry-run.ts";
 import { notesTo, openCluster, quiet } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
@@ -34,7 +34,7 @@ export const volumeBackup: CliCommand = {
           ...plan.warnings,
         ])
           say(context, line);
-        endIfDryRun(context, `back up ${count(plan.volumes.length, "volume")} to ${plan.store}`);
+        wouldDo(context, `back up ${count(plan.volumes.length, "volume")} to ${plan.store}`);
       }
       const outcome = await volumes.backUp(call.args, context.signal);
       const done = `Backed up ${count(outcome.backups.length, "volume")} to ${outcome.store}`;
