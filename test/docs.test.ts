@@ -44,7 +44,7 @@ it("test/long/docs.test.ts runs every other guide that has shell blocks", () => 
 
 it("docs/upgrading.md names every deprecated member of the library", () => {
   const source = globSync("src/compat/*.ts", { cwd: root }).map(textOf).join("\n");
-  const names = [...source.matchAll(/@deprecated[\s\S]*?\*\/\s+(?:readonly )?(\w*)/g)].flatMap(
+  const names = [...source.matchAll(/@deprecated[\s\S]*?\*\/\s+(?:readonly |export interface )?(\w*)/g)].flatMap(
     ([, name]) => name || [],
   );
   const listed = (textOf("docs/upgrading.md").match(/^\| `[^|]+/gm) ?? []).join().match(/(?<=`)\w+/g) ?? [];
