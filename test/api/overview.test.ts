@@ -34,6 +34,7 @@ test("an overview changes nothing, and only its list asks the provider", async (
     expect(JSON.stringify(map)).not.toMatch(/hunter2|"belt\./);
     expect(await overview.activity(observed, signal)).toEqual({
       isComplete: true,
+      unfinished: [],
       watch: { watchers: [], decisions: [], alerts: [] },
     });
     expect(await overview.revisions(observed, signal)).toEqual({});

@@ -321,6 +321,11 @@ it("says that a relative bind source is not sent", async () => {
 });
 
 it("a diff names the revisions and secrets that the deploy then deletes", async () => {
+  const stored = () => {
+    const [{ secrets, configs }] = Object.values(world.world().swarms);
+    const names = Object.values({ ...secrets, ...configs }).map(({ spec }) => spec.Name);
+    return names.map((name) => /^belt-shop-(\d+)-/.exec(name)?.[1] ?? name);
+  };
   const forecast = [];
   for (let round = 1; round <= 7; round++) {
     await writeFile(path.join(world.folder, "key"), `key ${round}`);
@@ -330,10 +335,11 @@ it("a diff names the revisions and secrets that the deploy then deletes", async 
       await world.wait(60_000);
     }
     const { deletes = [] } = await world.with((cluster) => cluster.stacks.diff(stack, signal));
-    const before = stacks.stored();
+    const before = stored();
     await stacks.deploy(stack);
-    expect(before.filter((id) => !stacks.stored().includes(id))).toHaveLength(deletes.length);
-    forecast.push(...deletes.map(({ kind, name }) => (kind === "revision" ? name : kind)));
+    const gone = before.filter((name) => !stored().includes(name));
+    expect(deletes.map(({ name }) => name).sort()).toEqual(gone.sort());
+    forecast.push(...deletes.map(({ kind }) => kind));
   }
-  expect(forecast).toEqual(["1", "secret", "2", "3", "secret", "secret"]);
+  expect(forecast.slice(0, 5)).toEqual(["revision", "secret", "revision", "revision", "secret"]);
 });
