@@ -23,8 +23,11 @@ export function* chooseSteps(history: History, pairs: Pairs, random: () => numbe
   /** Other folders do not learn of new machines or keys. So the first makes those, and then exports again, as the manual asks. */
   function* inTeam(step: Step): Generator<Step> {
     const present = machinesAt(-1);
+    const rotates = ({ advice }: Step) => /rotate/.test(adviceAfter(entries.at(-1))[advice] ?? "");
     const atHome = (one: Step) =>
-      present.isSupersetOf(machinesAt(0)) || one.line?.startsWith("import") ? one : { ...one, folder: undefined };
+      (present.isSupersetOf(machinesAt(0)) && !rotates(one)) || one.line?.startsWith("import")
+        ? one
+        : { ...one, folder: undefined };
     yield { ...atHome(step), meanwhile: step.meanwhile && atHome(step.meanwhile) };
     const isStale = attempted(entries.at(-1), /--rotate|^rotate (ssh|ca)/) || !machinesAt(-1).isSubsetOf(present);
     if (has("team") && isStale) yield* handOver;

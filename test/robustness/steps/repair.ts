@@ -35,7 +35,7 @@ export function* repairSteps({ entries }: History, { folder }: Step): Generator<
       const advice = lines.findIndex((one) => one !== line && !tried.has(one));
       if (advice < 0) return;
       tried.add(lines[advice]);
-      yield { advice, folder };
+      yield { advice, folder: /rotate/.test(lines[advice]) ? undefined : folder }; // the first folder keeps the keys
     }
   }
   const isDone = () => isWhole(entries.at(-1).after);
