@@ -1,7 +1,7 @@
 import type { VNode } from "preact";
 import { changeText } from "../src/cli/commands/stacks/history.ts";
 import type { MapTask } from "../src/ops/overview/types.ts";
-import type { StackRevision } from "../src/swarm/stacks/revisions.ts";
+import type { StackRevision } from "../src/swarm/stacks/types.ts";
 import { Logs } from "./logs.tsx";
 import { Reserved } from "./map.tsx";
 import { Ago, Card, Facts, Status, Table, useFirst } from "./parts.tsx";

@@ -149,7 +149,7 @@ export type { KeyKind } from "./state/keys/rotations.ts";
 export type { Trust, UntrustedProvider } from "./state/offered-provider.ts";
 export type { Outcome } from "./state/result.ts";
 export type { SwarmNode, SwarmTask } from "./swarm/engine.ts";
-export type { ImageChange, StackRevision } from "./swarm/stacks/revisions.ts";
+export type { ImageChange, StackRevision } from "./swarm/stacks/types.ts";
 export type { TaskPort } from "./swarm/tasks/evidence.ts";
 export type { Clock } from "./util/async/clock.ts";
 export { BeltError, type ErrorCode, isBeltError } from "./util/errors.ts";

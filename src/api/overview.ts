@@ -5,7 +5,7 @@ import { machinesIn, type Observed } from "../core/observe/observed.ts";
 import { readingDeadlineMs } from "../core/observe/query-swarm.ts";
 import type { Activity, BackupList, SwarmMap } from "../ops/overview/types.ts";
 import type { Unfinished } from "../ops/overview/unfinished.ts";
-import type { StackRevision } from "../swarm/stacks/revisions.ts";
+import type { StackRevision } from "../swarm/stacks/types.ts";
 import type { Ending } from "../swarm/tasks/endings.ts";
 import { withDeadline } from "../util/async/deadline.ts";
 

@@ -1,6 +1,6 @@
 // What the server sends to the page. The page imports these types, so they must not lead to any code for Node.js.
 import type { Activity, BackupList, SwarmMap, WatchDecision } from "../../ops/overview/types.ts";
-import type { StackRevision } from "../../swarm/stacks/revisions.ts";
+import type { StackRevision } from "../../swarm/stacks/types.ts";
 
 /** The data of each panel, by its name. Each is read by a poll of its own, so one that fails or hangs holds up no other. */
 export interface Panels {

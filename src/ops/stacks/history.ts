@@ -1,7 +1,7 @@
 import type { RawObject } from "../../swarm/engine.ts";
-import type { ImageChange, StackRevision } from "../../swarm/stacks/revisions.ts";
 import { contentOf, publicRevision, type Revision, type StoredContent } from "../../swarm/stacks/revisions.ts";
 import { imageOf, nameOf, pushedNameOf } from "../../swarm/stacks/spec.ts";
+import type { ImageChange, StackRevision } from "../../swarm/stacks/types.ts";
 import { isBeltError } from "../../util/errors.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 

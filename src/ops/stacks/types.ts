@@ -1,5 +1,5 @@
 import type { DataLossConsent } from "../../core/run/overrides.ts";
-import type { StackRevision } from "../../swarm/stacks/revisions.ts";
+import type { StackRevision } from "../../swarm/stacks/types.ts";
 import type { FindingReport } from "../../util/finding.ts";
 
 /** A stack, and the Compose files that describe it. */

@@ -1,4 +1,4 @@
-import type { ImageChange, StackRevision } from "../../../swarm/stacks/revisions.ts";
+import type { ImageChange, StackRevision } from "../../../swarm/stacks/types.ts";
 
 /** The images that a revision has changed, in one line; all of its images if the changes are not known. */
 export function imagesText(stack: string, { changes, images }: StackRevision): string {
