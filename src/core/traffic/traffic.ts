@@ -1,7 +1,7 @@
 import type { Machine } from "../../providers/provider.ts";
 import type { AwayReason } from "../../state/journal/records.ts";
 import type { ManagerApi } from "../../swarm/engine.ts";
-import { Mutex, mapBounded } from "../../util/async/concurrency.ts";
+import { forAll, Mutex, mapBounded } from "../../util/async/concurrency.ts";
 import { poll, withProgress } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
@@ -288,24 +288,24 @@ export class Traffic {
     const { journal, spec } = this.#context;
     const { service } = standingIn(spec, seen);
     const mustPass = force || repairs.has(this.#command) || (!seen.nodes && journal.state.swarmId !== undefined);
-    const settled = await mapBounded(views, hooksAtOnce, async (view): Promise<Absence> => {
-      const { name, machine } = view;
-      const known = this.#absent.get(machine.id);
-      if (known) return known;
-      const isLenient = mustPass || isDead(view);
-      await this.#markAway(name, reason); // first: a hook that fails or is killed may have done half of its work
-      const call = { hook: "beforeDrain", machine, reason, command: this.#command } as const;
-      await runTrafficHook(this.#context, call, signal).catch((error: unknown) => {
-        if (signal.aborted || !isLenient) throw error;
-        this.#note(`${messageOf(error)}; continuing anyway`);
-      });
-      // What was drained before this command has no requests to lose.
-      return { view, isLenient: isLenient || service.get(machine.id) === "out", stage: "announced", ports: [] };
-    });
-    const all = settled.map((result) => {
-      if (result.status === "rejected") throw result.reason;
-      return result.value;
-    });
+    const all = await forAll(
+      views,
+      async (view): Promise<Absence> => {
+        const { name, machine } = view;
+        const known = this.#absent.get(machine.id);
+        if (known) return known;
+        const isLenient = mustPass || isDead(view);
+        await this.#markAway(name, reason); // first: a hook that fails or is killed may have done half of its work
+        const call = { hook: "beforeDrain", machine, reason, command: this.#command } as const;
+        await runTrafficHook(this.#context, call, signal).catch((error: unknown) => {
+          if (signal.aborted || !isLenient) throw error;
+          this.#note(`${messageOf(error)}; continuing anyway`);
+        });
+        // What was drained before this command has no requests to lose.
+        return { view, isLenient: isLenient || service.get(machine.id) === "out", stage: "announced", ports: [] };
+      },
+      hooksAtOnce,
+    );
     for (const one of all) {
       this.#absent.set(one.view.machine.id, one);
       this.#released.delete(one.view.machine.id);

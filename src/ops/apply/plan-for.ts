@@ -1,5 +1,5 @@
 import { type ClusterSpec, isNodeSpec, type MachineSpec } from "../../config/types.ts";
-import { type ClusterContext, reach } from "../../core/context.ts";
+import type { ClusterContext } from "../../core/context.ts";
 import { diskMountsOf, isBelow, keptMounts } from "../../core/data/holdings.ts";
 import type { NewHosts, probeNewHosts } from "../../core/hosts/adopt/new-hosts.ts";
 import { type EngineDrift, engineDrift } from "../../core/hosts/engine-drift.ts";
@@ -9,6 +9,7 @@ import { imagesFor } from "../../core/machines/kept-image.ts";
 import { namesakes } from "../../core/machines/name-conflicts.ts";
 import { amount, priceOf, resourcePrices } from "../../core/machines/price.ts";
 import { adviceOn, requirementsOf } from "../../core/machines/provider-check.ts";
+import { observedManagers } from "../../core/observe/manager-client.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { clusterEngineOf } from "../../core/plan/engine-choice.ts";
 import { findingsOf } from "../../core/plan/findings.ts";
@@ -210,9 +211,8 @@ async function unreserved(
   observed: Observed,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
-  const manager = machinesIn(observed).get(observed.by ?? "");
-  if (!manager || !context.spec.extras?.length) return [];
-  const services = await (await reach(context, manager, signal)).engine.services.list(signal);
+  if (!context.spec.extras?.length) return [];
+  const services = (await (await observedManagers(context, observed, signal))?.services.list(signal)) ?? [];
   const names = services.flatMap(({ name, isReplicated, reserves, maxPerNode, hostPorts }) =>
     isReplicated && reserves.nanoCpus + reserves.memoryBytes + maxPerNode + hostPorts.length === 0 ? name : [],
   );
@@ -229,16 +229,15 @@ async function supersedes(
   observed: Observed,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
-  const manager = machinesIn(observed).get(observed.by ?? "");
-  if (!context.spec.watch || !manager) return [];
+  const managers = context.spec.watch && (await observedManagers(context, observed, signal));
+  if (!managers) return [];
   const { isUnpublished, otherRevision, whyWithheld } = await import("../../core/shared/revision.ts");
   const { outdatedWatchers } = await import("../../core/shared/older-watchers.ts");
-  const { engine } = await reach(context, manager, signal);
   const [other, withheld, isNew, outdated] = await Promise.all([
     otherRevision(context, signal),
-    whyWithheld(engine, signal),
-    isUnpublished(context, engine, signal),
-    outdatedWatchers(context, engine, signal),
+    whyWithheld(managers, signal),
+    isUnpublished(context, managers, signal),
+    outdatedWatchers(context, managers, signal),
   ]);
   const unapplied = "this version of the cluster file has not been applied, so watchers do not follow it yet";
   if (isNew && !other && !withheld)
@@ -258,13 +257,12 @@ async function strandedAhead(
   { changes, observed }: Proposal,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
-  const manager = machinesIn(observed).get(observed.by ?? "");
   const created = namesWith(changes, "create");
   const { nodes = [] } = observed;
-  if (!manager || created.size === 0 || nodes.every(isOpen)) return [];
+  const managers = created.size > 0 && !nodes.every(isOpen) && (await observedManagers(context, observed, signal));
+  if (!managers) return [];
   const { nodeToBe, strandedIn, strandedText } = await import("../../core/data/homes.ts");
-  const { engine } = await reach(context, manager, signal);
-  const [services, history] = await Promise.all([engine.services.list(signal), engine.tasks.history(signal)]);
+  const [services, history] = await Promise.all([managers.services.list(signal), managers.tasks.history(signal)]);
   const coming = context.spec.machines
     .filter(isNodeSpec)
     .filter(({ name }) => created.has(name))

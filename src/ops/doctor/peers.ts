@@ -3,7 +3,7 @@ import { withExec } from "../../core/hosts/read-ahead.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
-import { mapBounded } from "../../util/async/concurrency.ts";
+import { forAll } from "../../util/async/concurrency.ts";
 
 /** What VXLAN adds to each packet, in bytes. */
 export const vxlanBytes = 50;
@@ -20,11 +20,7 @@ export async function eachGroup<Node, T>(
   nodes: readonly Node[],
   work: (group: readonly Node[]) => Promise<T>,
 ): Promise<readonly T[]> {
-  const results = await mapBounded(inGroups(nodes, groupSize), groupsAtOnce, work);
-  return results.map((result) => {
-    if (result.status === "rejected") throw result.reason;
-    return result.value;
-  });
+  return await forAll(inGroups(nodes, groupSize), work, groupsAtOnce);
 }
 
 /** Splits machines into groups of at most `size`, each with machines from everywhere in the list. */

@@ -13,13 +13,11 @@ import {
   ownersPrevious,
   specToRestore,
 } from "../../swarm/tasks/temporary-spec.ts";
-import { mapBounded } from "../../util/async/concurrency.ts";
+import { forAll } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import { nearestName } from "../../util/text/nearest.ts";
 
-/** How many services are changed at a time. */
-const maxAtOnce = 8;
 /** How long after an update the engine may take to say that it has begun. */
 export const beginMs = 1000;
 
@@ -190,7 +188,7 @@ export async function rewriteAll(
   next: (service: ServiceSpecs) => RawObject | undefined,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const results = await mapBounded(services, maxAtOnce, (listed) =>
+  const written = await forAll(services, (listed) =>
     journal.around("update", `${ofService}${listed.name}`, () =>
       despiteConflicts(async () => {
         const now = await manager.services.specs(listed.id, signal);
@@ -201,8 +199,5 @@ export async function rewriteAll(
       }),
     ),
   );
-  return results.flatMap((result) => {
-    if (result.status === "rejected") throw result.reason;
-    return result.value;
-  });
+  return written.flat();
 }

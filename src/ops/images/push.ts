@@ -16,7 +16,7 @@ import {
   referenceOf,
   runningOn,
 } from "../../swarm/image-reference.ts";
-import { mapBounded } from "../../util/async/concurrency.ts";
+import { forAll } from "../../util/async/concurrency.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { diskFault } from "../../util/fs/disk-faults.ts";
 import { isMissing } from "../../util/fs/files.ts";
@@ -116,11 +116,7 @@ export async function pushImages(
     : await fromArchive(context, { staging, names, input: input ?? "" }, signal);
   if (!to) noteUnmanaged(context, observed);
   const manager = observed.leader.managers;
-  const settled = await mapBounded(targets, maxParallel, (view) => pushTo(context, { view, offers, manager }, signal));
-  return settled.map((result) => {
-    if (result.status === "rejected") throw result.reason;
-    return result.value;
-  });
+  return await forAll(targets, (view) => pushTo(context, { view, offers, manager }, signal), maxParallel);
 }
 
 /** The machines of a push. @throws BeltError `usage.no-such-machine` */

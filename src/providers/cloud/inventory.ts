@@ -1,5 +1,5 @@
 import type { Clock } from "../../util/async/clock.ts";
-import { mapBounded } from "../../util/async/concurrency.ts";
+import { forAll } from "../../util/async/concurrency.ts";
 import type { Machine } from "../provider.ts";
 import { Batcher } from "./api/batcher.ts";
 import { KnownItems } from "./known-items.ts";
@@ -188,11 +188,8 @@ export function openInventory<T extends { readonly id: number | string }>(
     list: async (clusterId, signal) =>
       (await calls.list(clusterId, signal)).flatMap((item) => calls.machineOf(item, clusterId) ?? []),
     find: async (machines, signal) => {
-      const found = await mapBounded(machines, 8, ({ id }) => calls.find(id, signal));
-      return found.flatMap((result, index) => {
-        if (result.status === "rejected") throw result.reason;
-        return (result.value && calls.machineOf(result.value, machines[index]?.clusterId ?? "")) ?? [];
-      });
+      const found = await forAll(machines, ({ id }) => calls.find(id, signal));
+      return found.flatMap((item, index) => (item && calls.machineOf(item, machines[index]?.clusterId ?? "")) ?? []);
     },
     removeDouble: async ({ first, second }, signal) => {
       if (await calls.find(first.id, signal)) await calls.remove(second.id, signal);

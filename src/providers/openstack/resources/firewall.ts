@@ -1,4 +1,4 @@
-import { mapBounded } from "../../../util/async/concurrency.ts";
+import { forAll } from "../../../util/async/concurrency.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { hasCode, mayHaveHappened, unlessGone } from "../../cloud/api/fault.ts";
 import {
@@ -88,13 +88,12 @@ async function ensure(
   const groups = made.map(({ found }) => found);
   const membersId = commonId(spec, groups);
   for (const step of made) await addRules(client, spec, step, membersId, signal);
-  const changed = await mapBounded(ports, 8, async (port) => {
+  await forAll(ports, async (port) => {
     const others = port.security_groups.filter((id) => !own.some((group) => group.id === id));
     const wanted = [...around(groups, spec, port), ...others];
     if (wanted.toSorted().join() !== port.security_groups.toSorted().join())
       await changeItem(client, "port", port, { security_groups: wanted }, signal).catch(unlessGone);
   });
-  for (const result of changed) if (result.status === "rejected") throw result.reason;
   for (const step of made) await removeOtherRules(client, step, membersId, signal);
   for (const group of surplus) await removeItem(cloud, "security_group", group, signal);
 }
