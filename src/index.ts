@@ -26,6 +26,7 @@ export { type Cluster, type Machines, openCluster } from "./compat/cluster.ts";
 export type { Leniency, Resizing, UpOptions } from "./compat/data-loss.ts";
 export type { Engine } from "./compat/engine.ts";
 export type { ClusterSpec, GroupRole, MachineSpec, Role, SpecProblem } from "./config/types.ts";
+export type { BalancerAddress, BalancerStatus, TargetStatus } from "./core/health/balancer.ts";
 export type { MachineView, Observed } from "./core/observe/observed.ts";
 export type {
   Blocker,
@@ -46,7 +47,6 @@ export type { KeysAtRest } from "./ops/access/keys-at-rest.ts";
 export type { ScalePlan, ScaleTarget } from "./ops/apply/scale-plan.ts";
 export { type BackupKey, openBackup } from "./ops/backup/open-backup.ts";
 export { backupsIn } from "./ops/backup/store.ts";
-export type { BalancerAddress, BalancerStatus, TargetStatus } from "./ops/doctor/balancer.ts";
 export type { Condition } from "./ops/doctor/condition.ts";
 export type { NodePush, PushOptions } from "./ops/images/push.ts";
 export type { SentImage } from "./ops/images/transfer.ts";

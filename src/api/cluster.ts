@@ -84,10 +84,10 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"], op
       (await import("./health.ts")).health(context, observed, options, signal),
     balancer: async (signal) =>
       spec.balancer &&
-      (await import("../ops/doctor/balancer.ts")).balancerStatus(context, await cache.listed(), signal),
+      (await import("../core/health/balancer.ts")).balancerStatus(context, await cache.listed(), signal),
     balancerAddress: async (signal) =>
       spec.balancer &&
-      (await import("../ops/doctor/balancer.ts")).balancerAddress(context, await cache.listed(), signal),
+      (await import("../core/health/balancer.ts")).balancerAddress(context, await cache.listed(), signal),
     examine: async (observed, signal) => (await import("../ops/doctor/examine.ts")).examine(context, observed, signal),
     plan: async ({ file, checked = false, patient = false, inspect = false, only, overrides }, signal) => {
       const { planFor } = await import("../ops/apply/plan-for.ts");
@@ -144,8 +144,11 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"], op
         await import("../ops/apply/down.ts")
       ).checkDown(context, { ...approvalOf({ shown }), forget }, signal)),
     recover: (options, outer) =>
-      underLock(context, { command: "recover", machines: all, signal: outer }, async ({ context: inner, signal }) =>
-        (await import("../ops/recovery/recover.ts")).recover(requireFresh(inner), options, signal),
+      underLock(
+        context,
+        { command: "recover", machines: all, signal: outer, isUnjudged: true },
+        async ({ context: inner, signal }) =>
+          (await import("../ops/recovery/recover.ts")).recover(requireFresh(inner), options, signal),
       ),
     scale: (plan, { writesFile = true, replaceAll = false, ...options }, outer) => {
       const machines = [...plan.coming, ...plan.going.map(({ name }) => name)];

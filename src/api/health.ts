@@ -1,8 +1,9 @@
 import { type ClusterContext, reach } from "../core/context.ts";
+import { type Picture, takePicture } from "../core/health/picture.ts";
 import { installedAs } from "../core/hosts/watcher-files.ts";
 import { machinesIn, type Observed } from "../core/observe/observed.ts";
 import { type Condition, conditionOf } from "../ops/doctor/condition.ts";
-import { type HealthOptions, type HealthReading, healthOf } from "../ops/doctor/health.ts";
+import { type HealthReading, healthOf } from "../ops/doctor/health.ts";
 import { withDeadline } from "../util/async/deadline.ts";
 import { messageOf } from "../util/errors.ts";
 import { belt, type Finding, problem, unknown, warning } from "../util/finding.ts";
@@ -21,27 +22,20 @@ export async function health(
   options: HealthReading,
   signal: AbortSignal,
 ): Promise<readonly Condition[]> {
+  const picture = takePicture(context, observed, options, signal);
   const found = await Promise.all([
-    healthOf(context, observed, options, signal),
+    healthOf(context, observed, { ...options, picture }, signal),
     overdueBackup(context, signal),
     overdueVolumes(context, observed, signal),
     ofWatcher(context, observed, signal),
     exposedWatchers(context, observed),
-    ofBalancer(context, observed, options, signal),
+    picture.then((one) => ofBalancer(context, one)),
   ]);
   return found.flat().map(conditionOf);
 }
 
-async function ofBalancer(
-  context: ClusterContext,
-  observed: Observed,
-  { balancer }: HealthOptions,
-  signal: AbortSignal,
-): Promise<readonly Finding[]> {
-  if (!context.spec.balancer) return [];
-  const { balancerFindings, balancerStatus } = await import("../ops/doctor/balancer.ts");
-  const status = (await balancer) ?? (await balancerStatus(context, machinesIn(observed), signal));
-  return balancerFindings(context, status, observed);
+async function ofBalancer(context: ClusterContext, { balancer, observed }: Picture): Promise<readonly Finding[]> {
+  return balancer ? (await import("../core/health/balancer.ts")).balancerFindings(context, balancer, observed) : [];
 }
 
 /** Machines with an installed watcher that somebody has opened for tasks without belt. */

@@ -139,6 +139,7 @@ export function machinesOn(context: ClusterContext, { find }: ObservationCache):
           command: options.what === "undo" ? "rollout undo" : `upgrade ${options.what}`,
           machines: names,
           signal: outer,
+          isUnjudged: options.what === "undo",
         },
         async ({ signal }) =>
           (await upgrades()).upgradeMachines(requireFresh(context), { ...cautious, ...options, names }, signal),
@@ -148,7 +149,7 @@ export function machinesOn(context: ClusterContext, { find }: ObservationCache):
     power: (names, { action, ...options }, outer) =>
       underLock(
         context,
-        { command: action, machines: names, signal: outer, takesAway: action === "stop" },
+        { command: action, machines: names, signal: outer, takesAway: action === "stop", isUnjudged: true },
         async ({ signal }) => {
           const { changePower } = await import("../ops/membership/power.ts");
           return await changePower(context, { action, names, ...cautious, ...options }, signal);

@@ -37,6 +37,8 @@ export type OpenOptions = {
   readonly answerTimeoutMs?: number;
   /** How long a change waits for the lock of another command, in milliseconds. Default: `BELT_WAIT_FOR_LOCK`, else only changes of stacks wait. */
   readonly lockWaitMs?: number;
+  /** Whether a change that breaks something is kept. Default: it is taken back, and throws `change.harmful`. */
+  readonly allowOutage?: boolean;
 } & (
   | { readonly file: string }
   | { readonly template: string }
@@ -77,7 +79,7 @@ async function targetOf(
 /** Where a workspace is, and what it may use. */
 export type WorkspaceOptions = Pick<
   OpenOptions,
-  "cwd" | "providers" | "trust" | "trustFolder" | "answerTimeoutMs" | "lockWaitMs"
+  "cwd" | "providers" | "trust" | "trustFolder" | "answerTimeoutMs" | "lockWaitMs" | "allowOutage"
 >;
 
 /** Opens the nearest `.belt` at or above a folder, for what is not about one open cluster. Reads and writes nothing by itself. */
@@ -129,7 +131,7 @@ function workspaceFor(options: WorkspaceOptions): Workspace & ClusterOpener {
   });
 }
 
-function surroundingsOf({ cwd = ".", answerTimeoutMs, lockWaitMs }: WorkspaceOptions): Surroundings {
+function surroundingsOf({ cwd = ".", answerTimeoutMs, lockWaitMs, allowOutage }: WorkspaceOptions): Surroundings {
   const own = surroundings();
   const clock = withAnswerTimeout(systemClock, answerTimeoutOf(answerTimeoutMs, own.env));
   return {
@@ -138,5 +140,6 @@ function surroundingsOf({ cwd = ".", answerTimeoutMs, lockWaitMs }: WorkspaceOpt
     clock,
     random: jitter,
     lockWaitMs: lockWaitOf(lockWaitMs, own.env),
+    allowOutage,
   };
 }

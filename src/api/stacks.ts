@@ -44,7 +44,11 @@ export const patience: Patience = ({ command }) => (/^belt (?:stack |service |wa
 export function stacksOn(context: ClusterContext): Stacks {
   const deploying = () => import("../ops/stacks/deploy.ts");
   const locked = (command: string, signal: AbortSignal, work: Work) =>
-    underLock(context, { command: `stack ${command}`, machines: [], signal, patience }, work);
+    underLock(
+      context,
+      { command: `stack ${command}`, machines: [], signal, patience, isUnjudged: command === "rm" },
+      work,
+    );
   return {
     // The journal's copy of the cluster file has no logins.
     deploy: (stack, options, outer) =>

@@ -1,4 +1,5 @@
 import type { ClusterSpec } from "../config/types.ts";
+import type { BalancerAddress, BalancerStatus } from "../core/health/balancer.ts";
 import type { FirewallFault, Observed } from "../core/observe/observed.ts";
 import type { Blocker, ChangeSelector, Finding, Plan } from "../core/plan/planned.ts";
 import type { Approval } from "../core/run/approval.ts";
@@ -9,7 +10,6 @@ import type { KeysAtRest } from "../ops/access/keys-at-rest.ts";
 import type { ScaleOptions } from "../ops/apply/scale.ts";
 import type { ScalePlan, ScaleTarget } from "../ops/apply/scale-plan.ts";
 import type { Backups } from "../ops/backup/backups.ts";
-import type { BalancerAddress, BalancerStatus } from "../ops/doctor/balancer.ts";
 import type { Condition } from "../ops/doctor/condition.ts";
 import type { HealthOptions } from "../ops/doctor/health.ts";
 import type { PushOptions } from "../ops/images/push.ts";

@@ -135,5 +135,5 @@ export interface CliContext {
 /** The library as the commands get it. */
 export interface Library extends Workspace, ClusterOpener {
   /** The same library, able to ask the user, and with the user's answer timeout. */
-  trusting(prompts: Prompts, answerTimeoutMs?: number, lockWaitMs?: number): Library;
+  trusting(prompts: Prompts, answerTimeoutMs?: number, lockWaitMs?: number, allowOutage?: boolean): Library;
 }

@@ -109,6 +109,7 @@ async function runCommand(
             prompts,
             answerTimeoutOf(parsed.answerTimeout, io.env),
             lockWaitOf(parsed.lockWait, io.env),
+            parsed.allowOutage,
           ),
     signal: io.interrupted,
     jsonEnd: failing.end,

@@ -101,7 +101,8 @@ export async function machinesByName(
   for (const { name, state } of machines)
     if (state.kind === "running" && context.journal.state.emptyStops.has(name))
       context.journal.assume({ kind: "met", machine: name });
-  return new Map(machines.map((machine) => [machine.name, machine]));
+  context.fleet.lastList = new Map(machines.map((machine) => [machine.name, machine]));
+  return context.fleet.lastList;
 }
 
 /** How long to wait for a running machine to answer; a booting machine gets {@link bootDeadlineMs}. */

@@ -37,6 +37,8 @@ const readingMethods = [
 /** The providers of one cluster, each opened once, at first use. */
 export class Fleet implements AsyncDisposable {
   readonly nodeNames: NodeNames;
+  /** All machines by name, as they were last listed. */
+  lastList: ReadonlyMap<string, Machine> | undefined;
   readonly #context: FleetContext;
   readonly #clusterFor: ClusterFor | undefined;
   #open = new Map<string, Promise<OpenProvider>>();

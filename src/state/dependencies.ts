@@ -29,6 +29,8 @@ export interface Dependencies extends Surroundings {
   readonly typed?: string | undefined;
   /** How long a command waits for another one's lock, in milliseconds; by default, only commands on stacks wait. */
   readonly lockWaitMs?: number | undefined;
+  /** Whether a change that breaks something is kept, and does not fail. */
+  readonly allowOutage?: boolean | undefined;
   /** Opens one SSH connection. */
   readonly connect: Connect;
   /** Keeps one command from repeating a login of the operator that was refused; absent if every login is tried. */

@@ -165,6 +165,8 @@ export interface SwarmService {
   readonly dataLabel?: string | undefined;
   readonly disposableLabel?: string | undefined;
   readonly moveLabel?: string | undefined;
+  /** Whether it has the label `belt.backup=off`. */
+  readonly isBackupOff?: boolean;
 }
 
 /** One mount of a container. */

@@ -304,6 +304,11 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
     meaning: "The task of `belt run` did not start, or its node was lost.",
     fix: "Correct what the message names, then run the command again.",
   },
+  "change.harmful": {
+    meaning:
+      "Something that worked before the command is broken, and the command had not announced that. The message says what belt has taken back.",
+    fix: "Correct the cause that the message names. To keep the change in spite of the damage, run the command with `--allow-outage`.",
+  },
   "stack.failed": {
     meaning:
       "A service did not reach the state that a deploy, rollback, restart or scale asked for, or a resource of a removed stack is still in use.",

@@ -78,6 +78,7 @@ export type ErrorCode =
   | "task.not-running"
   | "task.no-shell"
   | "task.failed"
+  | "change.harmful"
   | "stack.failed"
   | "stack.no-client"
   | "state.foreign"

@@ -6,7 +6,7 @@ export type FindingCode =
   | "ok"
   | `${string}.unknown`
   | `address.${"unreachable" | "blocked"}`
-  | `backup.${"missing" | "overdue" | "old-keys" | "volumes-missing" | "volumes-overdue"}`
+  | `backup.${"missing" | "overdue" | "old-keys" | "volumes-missing" | "volumes-overdue" | "volumes-unset"}`
   | `balancer.${"missing" | "no-targets" | "left-out" | "empty-groups" | "check-fails" | "port-unpublished"}`
   | "balancer.port-partly-published"
   | `certificates.${"expired" | "expiring" | "external-ca" | "ca-lost" | "ca-outdated" | "rotation-interrupted"}`
@@ -42,7 +42,7 @@ export type FindingCode =
   | `quorum.${"failed" | "rotation-stuck"}`
   | `requirement.${"provider" | "unseen-machines" | "swarm" | "masked-unit"}`
   | `resources.${"billed" | "caveat"}`
-  | `services.${"short" | "not-scheduled" | "overrun" | "unclear"}`
+  | `services.${"short" | "not-scheduled" | "overrun" | "unclear" | "crash-loop" | "left-data"}`
   | `ssh.${"key-added" | "key-removed"}`
   | `stack.${"network-differs" | "volume-differs" | "network-name-taken" | "network-driver" | "subnet-overlap"}`
   | `stack.${"network-full" | "network-unused" | "content-differs" | "content-unknown" | "content-not-shared"}`

@@ -2,8 +2,8 @@ import { describe, expect, it } from "vitest";
 import { approvalOf } from "../../src/api/approvals.ts";
 import { readPlan, writePlan } from "../../src/api/plan-document.ts";
 import { planText } from "../../src/cli/render/plan.ts";
+import type { BalancerStatus } from "../../src/core/health/balancer.ts";
 import type { Change, Plan } from "../../src/core/plan/planned.ts";
-import type { BalancerStatus } from "../../src/ops/doctor/balancer.ts";
 import { aMachineSpec, aSpec } from "../support/world.ts";
 import { anOutcome, aView, belt, type ClusterChange, fakeCluster, libraryOf, noChanges, observed } from "./fakes.ts";
 

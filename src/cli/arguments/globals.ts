@@ -49,6 +49,12 @@ export const lockWaitOption: OptionSpec = {
   summary: "If another command is changing the cluster, wait this long for it, such as 10m (also: BELT_WAIT_FOR_LOCK)",
 };
 
+/** Lifts the verdict on a change. */
+export const allowOutageOption: OptionSpec = {
+  flags: "--allow-outage",
+  summary: "Keep a change that breaks a service or the balancer, instead of taking it back and failing",
+};
+
 /** Valid only for commands that leave a log. */
 export const logOptions: readonly OptionSpec[] = [
   {
@@ -81,6 +87,7 @@ export const leadingOptions: readonly OptionSpec[] = [
   trustFolderOption,
   answerTimeoutOption,
   lockWaitOption,
+  allowOutageOption,
   ...logOptions,
   hostOption,
 ];

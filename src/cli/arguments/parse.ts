@@ -8,6 +8,7 @@ import type { Level } from "../log/levels.ts";
 import type { Entry } from "../program.ts";
 import { explainedTerm, helpWidth, joinWords } from "../render/wrap.ts";
 import {
+  allowOutageOption,
   answerTimeoutOption,
   globalOptions,
   lockWaitOption,
@@ -33,6 +34,7 @@ export type Parsed =
       readonly answerTimeout: string | undefined;
       /** The value of `--wait-for-lock`. */
       readonly lockWait: string | undefined;
+      readonly allowOutage: boolean | undefined;
     };
 
 /** What is parsed: a command with its entry in the table, and the arguments that the user typed. */
@@ -82,6 +84,7 @@ export function parseCall(typed: Typed): Parsed {
     typed: line,
     answerTimeout: command.opts<{ answerTimeout?: string }>().answerTimeout,
     lockWait: command.opts<{ waitForLock?: string }>().waitForLock,
+    allowOutage: command.opts<{ allowOutage?: boolean }>().allowOutage,
   };
 }
 
@@ -138,7 +141,14 @@ function buildCommand(entry: Entry, definition: CliCommand, columns: number | un
   for (const spec of globalOptions) {
     if (!spec.flags.includes("--help")) command.addOption(globalOptionOf(spec, definition));
   }
-  for (const spec of [trustOption, trustFolderOption, answerTimeoutOption, lockWaitOption, ...logOptions])
+  for (const spec of [
+    trustOption,
+    trustFolderOption,
+    answerTimeoutOption,
+    lockWaitOption,
+    allowOutageOption,
+    ...logOptions,
+  ])
     command.addOption(optionOf(spec).hideHelp());
   const sections = [
     membersSection(entry.name, width),

@@ -27,9 +27,9 @@ export function realLibrary(
 ): Library {
   return {
     ...workspaceOn(surroundings, () => parts(surroundings.clock), prompts),
-    trusting: (asking, answerTimeoutMs = 0, lockWaitMs) =>
+    trusting: (asking, answerTimeoutMs = 0, lockWaitMs, allowOutage) =>
       realLibrary(
-        { ...surroundings, lockWaitMs, clock: withAnswerTimeout(surroundings.clock, answerTimeoutMs) },
+        { ...surroundings, lockWaitMs, allowOutage, clock: withAnswerTimeout(surroundings.clock, answerTimeoutMs) },
         parts,
         asking,
       ),

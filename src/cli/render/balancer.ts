@@ -1,5 +1,5 @@
 import { isIPv4 } from "node:net";
-import type { BalancerAddress, BalancerStatus, TargetStatus } from "../../ops/doctor/balancer.ts";
+import type { BalancerAddress, BalancerStatus, TargetStatus } from "../../core/health/balancer.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { briefNames, gather } from "./many.ts";
 import { table } from "./table.ts";

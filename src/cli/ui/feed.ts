@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Cluster } from "../../api/types.ts";
+import type { BalancerStatus } from "../../core/health/balancer.ts";
 import { notAsked, type Observed } from "../../core/observe/observed.ts";
 import { swarmHealth } from "../../core/plan/swarm-health.ts";
-import type { BalancerStatus } from "../../ops/doctor/balancer.ts";
 import type { Condition } from "../../ops/doctor/condition.ts";
 import type { WatchDecision } from "../../ops/overview/types.ts";
 import type { Clock } from "../../util/async/clock.ts";

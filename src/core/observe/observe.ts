@@ -65,7 +65,8 @@ async function observeWithAnswer(
   const swarmKnown = context.journal.state.swarmId !== undefined;
   if (answer.kind === "answered") {
     const { settings: swarm, comingIssuer } = answer.swarm;
-    return { answer, observed: { ...seen, by: answer.by.machine.name, swarmKnown, swarm, comingIssuer } };
+    const { by, leaderNowMs } = answer;
+    return { answer, observed: { ...seen, by: by.machine.name, leaderNowMs, swarmKnown, swarm, comingIssuer } };
   }
   const swarmless = !swarmKnown && context.spec.machines.every(({ role }) => role !== "manager");
   return { answer, observed: { ...seen, swarmError: answer.why, trouble: answer.trouble, swarmKnown, swarmless } };

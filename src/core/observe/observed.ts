@@ -22,6 +22,8 @@ export interface MachineView {
 export interface Observed {
   /** When the providers had listed the machines, in milliseconds since the epoch. */
   readonly at?: number;
+  /** The time on the leader, in milliseconds since the epoch; absent if it was not among the first to answer. */
+  readonly leaderNowMs?: number | undefined;
   /** How long each machine had to answer, in milliseconds; absent if the observation waited as a change does. */
   readonly timeoutMs?: number | undefined;
   /** The manager that listed the nodes, by its machine's name; absent if none did. */

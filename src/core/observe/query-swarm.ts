@@ -33,6 +33,8 @@ interface Report {
 /** A report, and the machines among which its manager was found. */
 export interface Answered extends Report {
   readonly kind: "answered";
+  /** The time on the leader, which stamps the tasks; absent if others answered before it. */
+  readonly leaderNowMs: number | undefined;
   readonly among: ReadonlyMap<string, Machine>;
 }
 
@@ -133,7 +135,9 @@ async function queryOnce(
   }
   if (report) {
     context.keyring.swarm = report.swarm;
-    return { kind: "answered", among: machines, ...report };
+    const leaderId = leaderIdIn(report.nodes);
+    const leaderNowMs = query.probes.find(({ local }) => local?.nodeId === leaderId)?.report?.nowMs;
+    return { kind: "answered", among: machines, leaderNowMs, ...report };
   }
   const trouble = troubleOf(query);
   const why =

@@ -10,6 +10,7 @@ import { makeFolder } from "../../util/fs/files.ts";
 import { pathExists } from "../../util/fs/host-files.ts";
 import { isReadOnly } from "../../util/read-only.ts";
 import { type ClusterContext, emit } from "../context.ts";
+import { openVerdict, verdictOf } from "../health/verdict-of.ts";
 import type { Applied } from "../shared/revision.ts";
 import { openTraffic, trafficOf } from "../traffic/traffic-of.ts";
 import { type EditedFile, invert, withEdited, writeEdited } from "./file-edit.ts";
@@ -42,6 +43,8 @@ export interface ChangeCommand {
   readonly endsRestore?: boolean;
   /** Whether it removes the cluster with its journal. That works without the keys, on a full disk, and in the middle of a restore. */
   readonly endsCluster?: boolean;
+  /** Whether it gets no verdict: it is a repair, or an outage is what the user asks for. */
+  readonly isUnjudged?: boolean;
   /** For whose lock it waits even if the user has not asked for that. */
   readonly patience?: Patience;
 }
@@ -139,6 +142,8 @@ async function runOnce<Result extends Outcome>(
   const traffic = trafficOf(context);
   using last = holdLastEvent(context);
   const held = AbortSignal.any([signal, turn.lost]);
+  const isUnjudged = Boolean(operation.isUnjudged || operation.endsRestore || endsCluster || !writes);
+  using _verdict = openVerdict(context, { command, isUnjudged }, held);
   try {
     await traffic?.begin(machines, held);
     const save = async (): Promise<void> => {
@@ -166,6 +171,7 @@ async function runOnce<Result extends Outcome>(
     // An `up` without changes has just compared the balancer and the records.
     if (traffic && (traffic.hasAbsences || !isWhole || outcome.kind !== "unchanged")) await traffic.end(held);
     if (context.keyring.reached.size > 0 && !endsCluster) await context.catchUp(context, held);
+    if (isDone && context.journal.hasIntended) await (await verdictOf(context))?.end(held);
     last.emit();
     // The file has passed; or the swarm is new, or has just come back.
     if (isUnshared && outcome.kind !== "failed")

@@ -1,4 +1,8 @@
 import type { ClusterContext } from "../../core/context.ts";
+import type { BalancerStatus } from "../../core/health/balancer.ts";
+import { dataFindings } from "../../core/health/data.ts";
+import type { Picture } from "../../core/health/picture.ts";
+import { serviceFindings } from "../../core/health/services.ts";
 import { expiriesInFolder, expiriesInLabels, judgeExpiries } from "../../core/hosts/certificate-expiry.ts";
 import { judgeDisks, readDisks } from "../../core/hosts/disks.ts";
 import type { Observed } from "../../core/observe/observed.ts";
@@ -8,11 +12,9 @@ import type { Machine } from "../../providers/provider.ts";
 import type { TaskRecord } from "../../swarm/engine.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { type Finding, problem } from "../../util/finding.ts";
-import type { BalancerStatus } from "./balancer.ts";
 import { keyFindings } from "./keys.ts";
 import { diagnose } from "./ladder/diagnose.ts";
 import { type Diagnosing, unfinished } from "./ladder/symptoms.ts";
-import { serviceHealth } from "./services.ts";
 
 type Context = Diagnosing & Pick<ClusterContext, "folder" | "unlockKeys">;
 
@@ -37,13 +39,11 @@ const maxAtOnce = 32;
 export async function healthOf(
   context: Context,
   observed: Observed,
-  { allDisks = false, visit }: HealthReading,
+  { allDisks = false, visit, picture }: HealthReading & { readonly picture: Promise<Picture> },
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
-  const [faults, { findings: ofServices, history }] = await Promise.all([
-    diagnose(context, observed, [], signal),
-    serviceHealth(context, observed, signal),
-  ]);
+  const [faults, { services }] = await Promise.all([diagnose(context, observed, [], signal), picture]);
+  const history = [...services.tasks.values()].flat();
   const disks = await diskFindingsOf(context, observed, { history: allDisks ? undefined : history, visit }, signal);
   // A node whose disks cannot be read has a fault that the swarm does not see.
   const told = new Set(faults.flatMap(({ machines = [] }) => machines));
@@ -59,7 +59,8 @@ export async function healthOf(
     ...managerFindings(observed),
     ...unfinished(observed, context.journal.state),
     ...found,
-    ...ofServices,
+    ...(await serviceFindings(context, await picture, signal)),
+    ...dataFindings(context.spec, await picture),
     ...diskFindings,
     ...judgeExpiries(expiries, context.deps.clock.now()),
     ...(await keyFindings(context, observed)),

@@ -1,4 +1,5 @@
 import type { LiveCluster } from "../../core/context.ts";
+import { verdictOf } from "../../core/health/verdict-of.ts";
 import { availabilityLabel, cordonLabel, noteOf, wasCordoned } from "../../core/plan/owned-labels.ts";
 import type { Overrides } from "../../core/run/overrides.ts";
 import { trafficOf } from "../../core/traffic/traffic-of.ts";
@@ -31,6 +32,7 @@ export async function emptyNodes(
   signal: AbortSignal,
 ): Promise<void> {
   const data = await guardMove(context, { manager, nodes, returns, removes }, { allowDataLoss }, signal);
+  if (force) (await verdictOf(context))?.allowOutage();
   await untilMigrated(context, { manager, nodes }, signal);
   const drain = async (): Promise<void> => {
     await noteRunning(context, { manager, nodes }, signal);

@@ -1,4 +1,5 @@
 import type { LiveCluster } from "../../core/context.ts";
+import { verdictOf } from "../../core/health/verdict-of.ts";
 import { managerAmong } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
@@ -47,6 +48,7 @@ export async function evacuateNamed(
   const nodes = targets.map(nodeOf);
   const manager = await managerAmong(context, machinesIn(observed), "", signal);
   const data = await guardMove(context, { manager, nodes }, options, signal);
+  if (options.force) (await verdictOf(context))?.allowOutage();
   await untilMigrated(context, { manager, nodes }, signal);
   const results = new RunResults(context);
   const drain = async (): Promise<void> => {

@@ -1,4 +1,5 @@
 import { type ClusterContext, type EngineContext, emit, type LiveCluster, reach } from "../../core/context.ts";
+import { verdictOf } from "../../core/health/verdict-of.ts";
 import { queryOwnNode } from "../../core/observe/identity.ts";
 import { managerAmong } from "../../core/observe/manager-client.ts";
 import { managersVia } from "../../core/observe/managers.ts";
@@ -46,6 +47,7 @@ export async function leaveAll(
     await (await import("../../core/shared/record.ts")).withdrawShared(managersVia(context, answer), signal);
   const staying = new Map([...machines].filter(([, { given }]) => given?.taken === false));
   let manager: ManagerApi | undefined;
+  (await verdictOf(context))?.waive();
   if (staying.size > 0 && answer?.kind === "answered") {
     await endInterrupted(context, { manager: managersVia(context, answer) }, signal); // the labels say what to restore
     const going = await goingFrom(context, staying, signal);
@@ -185,6 +187,7 @@ async function leaveAlive(
     const reason = overrides.removes ? "remove" : "drain";
     await trafficOf(context)?.takeOut({ of: [node], reason, force: overrides.force }, signal); // a drained node may relay
     if (isOn(view)) await idle(context, { manager, node }, overrides, signal);
+    await (await verdictOf(context))?.requireMoved(signal);
     // Before it leaves: then the engine deletes the containers of its tasks, and with them what is known of their mounts.
     if (overrides.removes) await guardDrained(context, { manager, views: [view] }, overrides, signal);
     // A manager without a vote needs no demotion.

@@ -1,5 +1,9 @@
 import { hostSpecFor } from "../../config/schema/host-settings.ts";
 import { emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
+import { type Picture, whyUnseen } from "../../core/health/picture.ts";
+import { crashingIn } from "../../core/health/service-damage.ts";
+import { type ChangeVerdict, damageText, recoveryMs } from "../../core/health/verdict.ts";
+import { verdictOf } from "../../core/health/verdict-of.ts";
 import { probeContainer } from "../../core/hosts/probe-container.ts";
 import { runHook } from "../../core/hosts/steps/hooks.ts";
 import { judgeServices, readEvidence } from "../../core/observe/judge-services.ts";
@@ -7,10 +11,10 @@ import { managerNow } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { Machine } from "../../providers/provider.ts";
-import type { FailedTask, ManagerApi } from "../../swarm/engine.ts";
+import type { ManagerApi } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { isTransient } from "../../swarm/managers.ts";
-import type { Ending } from "../../swarm/tasks/endings.ts";
+import { noManager } from "../../swarm/managers.ts";
+import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { isShort, type Judged, type Lack, lackingSince, lackText } from "../../swarm/tasks/judge.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
@@ -21,8 +25,6 @@ import { changeEach, isUnfit, pausedAsUnfit, unpaused } from "../drain/move-task
 
 /** How long a container may fail to run: the engine's log collector may be a task that has yet to start. */
 const containerMs = 20_000;
-/** How long the hook `healthy` may fail, and services may lack tasks. */
-const recoveryMs = 300_000;
 /** How long a later command waits for tasks that an interrupted one saw missing: they may be starting. */
 const startingMs = 30_000;
 /** How often a replica must fail on a machine to stop a rollout: the change itself ends it once, and it may start too early once. */
@@ -137,38 +139,39 @@ async function checkHook(context: LiveCluster, machine: Machine, signal: AbortSi
   await runHook(connection, { name: "healthy", text, engine: spec.engine }, signal);
 }
 
-/** The swarm's work before a change. */
+/** What worked before a step of a rollout. */
 export interface Baseline {
-  readonly services: readonly Judged[];
+  readonly verdict: ChangeVerdict;
+  readonly before: Picture;
   /** How many tasks must run again, by service id. */
   readonly ran: ReadonlyMap<string, number>;
-  /** The ids of tasks that had failed already. */
-  readonly failed: ReadonlySet<string>;
 }
 
 /**
- * Reads what must run again after a change: what runs now, and the tasks that were lost to an earlier change. After a repair, only
+ * Reads what must work again after a step: what works now, and the tasks that were lost to an earlier change. After a repair, only
  * services that are whole now must be whole again.
+ *
+ * @throws BeltError `swarm.no-leader` if the step has nodes, and their services cannot be read.
  */
-export async function readBaseline(context: LiveCluster, isRepair: boolean, signal: AbortSignal): Promise<Baseline> {
-  const manager = await managerNow(context, signal);
-  const [services, failed] = await Promise.all([judgeNow(context, manager, signal), manager.tasks.failed(signal)]);
-  const whole = services.filter((one) => !isShort(one));
-  return {
-    services,
-    ran: isRepair ? new Map(whole.map(({ service, running }) => [service.id, running])) : withLost(context, services),
-    failed: new Set(failed.map(({ id }) => id)),
-  };
+export async function readBaseline(
+  context: LiveCluster,
+  { hasNodes, isRepair }: { readonly hasNodes: boolean; readonly isRepair: boolean },
+  signal: AbortSignal,
+): Promise<Baseline | undefined> {
+  const verdict = await verdictOf(context);
+  if (!verdict) return undefined;
+  let before = await verdict.picture(hasNodes, signal);
+  if (before.services.error) before = await verdict.picture(hasNodes, signal); // an election may have begun in between
+  const why = hasNodes && whyUnseen(before);
+  if (why) throw noManager(why, "");
+  const { judged } = before.services;
+  const whole = judged.flatMap((one) => (isShort(one) ? [] : [[one.service.id, one.running] as const]));
+  return { verdict, before, ran: isRepair ? new Map(whole) : withLost(context, judged) };
 }
 
-async function judgeNow(
-  context: LiveCluster,
-  manager: ManagerApi,
-  signal: AbortSignal,
-  found = new Map<string, Ending>(),
-): Promise<readonly Judged[]> {
+async function judgeNow(context: LiveCluster, manager: ManagerApi, signal: AbortSignal): Promise<readonly Judged[]> {
   const machines = () => observe(context, true, signal, readingDeadlineMs);
-  return await judgeServices(context, { ...(await readEvidence(manager, signal)), machines, found }, signal);
+  return await judgeServices(context, { ...(await readEvidence(manager, signal)), machines }, signal);
 }
 
 function withLost({ journal }: LiveCluster, services: readonly Judged[]): ReadonlyMap<string, number> {
@@ -181,31 +184,35 @@ function withLost({ journal }: LiveCluster, services: readonly Judged[]): Readon
   );
 }
 
-/** The tasks that have failed on these nodes since the baseline, of services that were whole then. A missing image is no node's fault. */
-export async function failedSince(
-  manager: ManagerApi,
-  { services, ran, failed }: Baseline,
-  nodeIds: readonly string[],
-  signal: AbortSignal,
-): Promise<readonly FailedTask[]> {
-  const whole = services.filter(({ service, desired }) => !service.goal.isJob && (ran.get(service.id) ?? 0) >= desired);
-  const watched = new Set(whole.map(({ service }) => service.id));
-  return (await manager.tasks.failed(signal)).filter(
-    ({ id, nodeId, serviceId, error }) =>
-      !failed.has(id) && nodeIds.includes(nodeId) && watched.has(serviceId) && !/no such image/i.test(error),
-  );
+/** The tasks that have failed since the baseline, of services that worked then. A missing image is no node's fault. */
+export function failedSince({ before, ran }: Baseline, now: Picture): readonly TaskDetails[] {
+  const crashing = crashingIn(before);
+  return before.services.judged.flatMap(({ service: { id, goal }, running, desired, failures }) => {
+    const had = ran.get(id) ?? 0;
+    if (goal.isJob || had < desired || (crashing.has(id) && had <= running)) return [];
+    const known = new Set(failures.map((task) => task.id));
+    return (now.services.tasks.get(id) ?? []).filter(
+      (task) => /failed|rejected/.test(task.state) && !known.has(task.id) && !/no such image/i.test(task.error),
+    );
+  });
+}
+
+/** The failures that are evidence against changed nodes: their services have failed on no other. */
+export function onlyOn(nodeIds: readonly string[], failures: readonly TaskDetails[]): readonly TaskDetails[] {
+  const elsewhere = new Set(failures.flatMap(({ nodeId, serviceId }) => (nodeIds.includes(nodeId) ? [] : serviceId)));
+  return failures.filter(({ serviceId }) => !elsewhere.has(serviceId));
 }
 
 /** Records that tasks fail on a changed machine, which then counts as unhealthy until one of them runs there. Returns the error. */
 export async function recordFailing(
   { journal }: LiveCluster,
   machine: string,
-  { serviceId, nodeId, error }: FailedTask,
-  { services }: Baseline,
+  { serviceId, nodeId, error }: TaskDetails,
+  { before }: Baseline,
 ): Promise<BeltError> {
   const { tasks = {} } = journal.state.lacking.get(machine) ?? {};
   await journal.record({ kind: "lacking", machine, tasks, unhealthy: true, failing: { serviceId, nodeId } });
-  const service = services.find((one) => one.service.id === serviceId)?.service.name ?? serviceId;
+  const service = before.services.judged.find((one) => one.service.id === serviceId)?.service.name ?? serviceId;
   const message = `tasks of ${service} fail on ${machine} since it was changed: ${visibleLine(error)}`;
   return new BeltError("guard.unhealthy", message, { hint: stopHint(service) });
 }
@@ -228,51 +235,46 @@ interface Changed {
   readonly nodeId: NodeId | undefined;
   readonly baseline: Baseline;
   readonly holdMs: number;
+  /** The names of all machines that have the change, with this one. */
+  readonly changed: readonly string[];
 }
 
 /**
- * Waits until all services have run as many tasks as before for the hold. The journal records what is missing, for
+ * Waits until all that worked before a step has worked again for the hold. The journal records what is missing, for
  * {@link requireHealthy}.
  *
  * @throws BeltError `guard.unhealthy` as soon as tasks keep failing on the machine; `timeout` naming the services that lack tasks.
  */
 export async function untilConverged(
   context: LiveCluster,
-  { name, nodeId = "", baseline, holdMs }: Changed,
+  { name, nodeId, baseline, holdMs, changed }: Changed,
   signal: AbortSignal,
 ): Promise<void> {
-  if (!baseline.ran.values().some((running) => running > 0)) return;
-  const { clock } = context.deps;
-  let since = clock.elapsed();
-  let manager: ManagerApi | undefined;
+  const { verdict, before, ran } = baseline;
+  if (!ran.values().some((running) => running > 0) && !before.balancer) return;
   let lacks: readonly Lack[] = []; // the last that were seen: tasks may start and end again and again
-  const found = new Map<string, Ending>();
-  const failures = new Map<string, FailedTask>(); // the swarm keeps only the last few
+  const failures = new Map<string, TaskDetails>(); // the swarm keeps only the last few
+  const changedIds = (before.observed.nodes ?? []).flatMap((node) =>
+    changed.includes(machineNameOf(node)) ? node.id : [],
+  );
   const record = async (tasks = Object.fromEntries(lacks.map(({ id, should }) => [id, should]))): Promise<void> =>
     await context.journal.record({ kind: "lacking", machine: name, tasks });
-  const hasHeld = async (): Promise<boolean> => {
-    const wholeSince = since;
-    since = Number.POSITIVE_INFINITY; // also if no manager answers
-    manager ??= (await managerNow(context, signal)).withoutWaiting;
-    const now = lackingSince(baseline.ran, await judgeNow(context, manager, signal, found));
-    if (now.length > 0) lacks = now;
-    for (const task of await failedSince(manager, baseline, [nodeId], signal)) failures.set(task.id, task);
-    const replicas = Map.groupBy(failures.values(), ({ serviceId, slot }) => `${serviceId} ${slot}`);
+  const onPicture = async (now: Picture, lacking: readonly Lack[]): Promise<void> => {
+    if (lacking.length > 0) lacks = lacking;
+    for (const task of failedSince(baseline, now)) failures.set(task.id, task);
+    const here = onlyOn(changedIds, [...failures.values()]).filter((task) => task.nodeId === nodeId);
+    const replicas = Map.groupBy(here, ({ serviceId, slot }) => `${serviceId} ${slot}`);
     const failing = [...replicas.values()].find(({ length }) => length >= maxFailures)?.at(-1);
-    if (failing) {
-      await record();
-      throw await recordFailing(context, name, failing, baseline);
-    }
-    if (now.length === 0) since = Math.min(wholeSince, clock.elapsed());
-    else if (!context.journal.state.lacking.has(name)) await record(); // at once, in case the command is killed
-    return clock.elapsed() - since >= holdMs;
+    if (failing || (lacking.length > 0 && !context.journal.state.lacking.has(name))) await record(); // at once, in case the command is killed
+    if (failing) throw await recordFailing(context, name, failing, baseline);
   };
-  const lacking = (): string => `${name} is back, but ${lacks.length > 0 ? lackText(lacks) : "no manager answers"}`;
-  const what = (): string => (Number.isFinite(since) ? `services must stay up for ${holdMs / 1000} s` : lacking());
-  const wait = { ms: recoveryMs + holdMs, everyMs: 1_000, retryIf: isTransient, what };
-  if (await poll(context.deps, wait, signal, hasHeld)) return await forgetLost(context);
+  const { damages } = await verdict.recovery(
+    { before, stage: "step", ran, holdMs: ran.size > 0 ? holdMs : 0, onPicture },
+    signal,
+  );
+  if (damages.length === 0) return await (nodeId === undefined ? undefined : forgetLost(context));
   await record();
-  throw new BeltError("timeout", lacking(), { hint: stopHint(lacks[0]?.name) });
+  throw new BeltError("timeout", `${name} is back, but ${damageText(damages)}`, { hint: stopHint(lacks[0]?.name) });
 }
 
 /**

@@ -1,5 +1,6 @@
 import { rolloutOf } from "../../config/types.ts";
 import { emit, type HostKeeper, type LiveCluster, machinesByName } from "../../core/context.ts";
+import { whyUnseen } from "../../core/health/picture.ts";
 import { managerNow, managerOnceBack } from "../../core/observe/manager-client.ts";
 import { observeKnownNodes } from "../../core/observe/observe.ts";
 import type { Observed } from "../../core/observe/observed.ts";
@@ -28,6 +29,7 @@ import {
   failedSince,
   faultOf,
   markUnhealthy,
+  onlyOn,
   readBaseline,
   recheck,
   recordFailing,
@@ -314,9 +316,11 @@ export class Runner {
     await publishRollout(context, signal, namesOf(next));
     const serving = next.filter((view) => view.node && protective.has(method(view)));
     const earlier = this.#continuing.get(serving[0]?.name ?? "");
-    const baseline =
-      serving.length > 0 ? (earlier ?? (await readBaseline(context, this.#policy.repairs, signal))) : undefined;
     const traffic = trafficOf(context);
+    const reading = { hasNodes: serving.length > 0, isRepair: this.#policy.repairs };
+    const isJudged =
+      reading.hasNodes || next.some((view) => !view.node && method(view) !== "direct" && traffic?.reaches(view));
+    const baseline = isJudged ? (earlier ?? (await readBaseline(context, reading, signal))) : undefined;
     const vacate = async (): Promise<void> => {
       if (baseline) await this.#vacate(serving, baseline, signal);
       const of = machinesOf(next.filter((view) => stopping.has(method(view))));
@@ -358,17 +362,19 @@ export class Runner {
     };
     try {
       if (method === "move") await moveTasksOff(context, nodes, overrides, signal);
-      if (method === "cordon") await cordonNodes(context, nodes, overrides, signal);
+      if (method !== "cordon") return;
+      await cordonNodes(context, nodes, overrides, signal);
+      await baseline.verdict.requireMoved(signal, baseline.before);
     } catch (error) {
       if (signal.aborted || !isBeltError(error, "timeout")) throw error;
-      const manager = await managerNow(context, signal);
+      const now = await baseline.verdict.picture(true, signal);
       const names = changedSoFar(context).filter((name) => !namesOf(views).includes(name));
-      const changed = (await manager.nodes.list(signal)).filter((node) => names.includes(machineNameOf(node)));
-      const ids = changed.map(({ id }) => id);
-      const [task] = await failedSince(manager, baseline, ids, signal);
+      const changed = (now.observed.nodes ?? []).filter((node) => names.includes(machineNameOf(node)));
+      const [ids, failures] = [changed.map(({ id }) => id), failedSince(baseline, now)];
+      const [task] = onlyOn(ids, failures);
       const culprit = changed.find(({ id }) => id === task?.nodeId);
       if (task && culprit) throw await recordFailing(context, machineNameOf(culprit), task, baseline);
-      if (method === "cordon") throw error;
+      if (method === "cordon" || whyUnseen(now) || failures.some(({ nodeId }) => ids.includes(nodeId))) throw error;
       // No changed machine is to blame, and these tasks start again where they are.
       emit(context, {
         event: "note",
@@ -398,7 +404,9 @@ export class Runner {
       if (machine) await untilHealthy(context, machine, signal);
       if (baseline && method !== "live") await this.#bringBack([view], signal);
       const holdMs = this.#holdMs(view);
-      if (baseline && node) await untilConverged(context, { name, nodeId: node.id, baseline, holdMs }, signal);
+      const underWay = context.journal.state.open.flatMap(({ operation, on }) => (operation === "upgrade" ? on : []));
+      const changed = [...changedSoFar(context), ...underWay];
+      if (baseline) await untilConverged(context, { name, nodeId: node?.id, baseline, holdMs, changed }, signal);
       await this.#putBack(name, signal);
       return { effect: "changed", detail };
     };

@@ -8,6 +8,7 @@ import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import type { LiveService } from "../../swarm/stacks/live.ts";
 import { container, isJob, isMigration, modeOf, nameOf, replicasOf, valueAt } from "../../swarm/stacks/spec.ts";
+import { steadyMs } from "../../swarm/tasks/crash-loop.ts";
 import { unclearText, type Verdict, whyOverrun } from "../../swarm/tasks/judge.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
 import { forAll } from "../../util/async/concurrency.ts";
@@ -49,8 +50,6 @@ export interface Awaited extends StackOptions {
 /** How long a command waits for all its services. */
 export const defaultTimeoutMs = 600_000;
 
-/** How long the same tasks must run, unless `update_config.monitor` says more. It is Docker's default for that. */
-const steadyMs = 5000;
 /** The orchestrator replaces a task a moment after it has ended. */
 const stuckMs = 2000;
 /** How long a task may be on its way without an error before that is worth a word. */

@@ -59,7 +59,8 @@ export class Repairer {
   /** Takes the lock, decides again, and acts. Whether the machine works then is seen by the next rounds. */
   async attempt(decided: Repair, turn: Turn, outer: AbortSignal): Promise<void> {
     const names = namesOf(decided);
-    const command = { command: "watch", machines: names, signal: outer, takesAway: true, isFenced: true };
+    const isUnjudged = decided.action !== "remove";
+    const command = { command: "watch", machines: names, signal: outer, takesAway: true, isFenced: true, isUnjudged };
     let { manager } = turn;
     let opened: SharedRecord | undefined;
     let kept: string | undefined;

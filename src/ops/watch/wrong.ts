@@ -1,8 +1,7 @@
-import { movedIn, type Placements } from "../../core/data/homes.ts";
-import { machineNameOf } from "../../swarm/machine-name.ts";
+import type { Placements } from "../../core/data/homes.ts";
+import { movedFindings } from "../../core/health/data.ts";
 import { digest } from "../../util/digest.ts";
 import { type FindingReport, findingLine } from "../../util/finding.ts";
-import { quoteCommand } from "../../util/process/shell.ts";
 import type { Condition } from "../doctor/condition.ts";
 import { subjectOf, type Wrong, withFindings } from "./alerts.ts";
 import type { Decision } from "./decide.ts";
@@ -27,15 +26,11 @@ interface Known {
 
 /** The services that Docker has started away from their data, by their keys. */
 export function movedServices(placements: Placements): readonly (readonly [string, string])[] {
-  return movedIn(placements).map(({ service: { name, goal }, from, to }) => {
-    const back = ["belt", "docker", "service", "update", "--constraint-add", `node.hostname==${from.hostname}`, name];
-    const moved = `has moved to ${machineNameOf(to)} without its data, which is on ${machineNameOf(from)}`;
-    // The constraint would put all replicas on one volume.
-    const text =
-      goal.replicas > 1 ? `a task of ${name} ${moved}` : `${name} ${moved}. To move it back: ${quoteCommand(back)}`;
-    return [`moved ${name}`, text];
-  });
+  return movedFindings(placements).map((one) => [`moved ${one.subject}`, findingLine(one)]);
 }
+
+/** The first has its own alert, and the second is a choice in the cluster file. */
+const unalerted: readonly unknown[] = ["services.left-data", "backup.volumes-unset"];
 
 /** The decision tells of the machines; all else is alerted once it has lasted. */
 export function wrongIn({ alerts, watched, due, lasting }: Decision, known: Known, timers: Timers): Wrong {
@@ -46,6 +41,7 @@ export function wrongIn({ alerts, watched, due, lasting }: Decision, known: Know
     (name === "nodes" &&
       (!rung || rung === "provider" || (rung !== "quorum" && machines.some((one) => unwell.has(one)))));
   const others = health
+    .filter(({ code }) => !unalerted.includes(code))
     .filter((one) => !isOfMachine(one) && (one.kind !== "unknown" || one.name === "backup"))
     .map((one) => [`${one.name} ${digest([one.fix, one.machines])}`, findingLine(one)] as const);
   const hindered = due

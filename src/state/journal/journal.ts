@@ -63,6 +63,8 @@ export interface Journal {
   readonly earlierRollouts: Rollouts;
   /** Whether the stored lines have an older format, which the next write migrates. */
   readonly isOldFormat: boolean;
+  /** Is awaited before each intent is written. */
+  beforeIntent?: ((intent: Pick<OpenIntent, "on" | "operation">) => Promise<void>) | undefined;
   /** Reads the lines again: another command may have written since it was opened. */
   reload(): Promise<void>;
   /** Sets the command that writes from now on, while it holds the lock. Its name is recorded before its first change. */
@@ -110,6 +112,7 @@ export async function openJournal(lines: JournalLines, clock: Clock): Promise<Jo
 class StoredJournal implements Journal {
   records: JournalRecord[] = [];
   earlierRollouts = noRollouts;
+  beforeIntent: Journal["beforeIntent"];
   #stored: StoredLine[] = [];
   readonly #lines: JournalLines;
   readonly #clock: Clock;
@@ -193,6 +196,7 @@ class StoredJournal implements Journal {
   async intend(operation: Operation, on: string, emptyStop?: EmptyStop, rollout?: ChangeKind): Promise<CloseIntent> {
     // Changes of nodes and services check their guards after the intent, and then go through an engine, which ends a dry run.
     if (operation !== "update" && operation !== "leave") guardChange(`begin "${operation}" on ${on}`);
+    if (this.beforeIntent) await Promise.all([this.beforeIntent({ operation, on }), this.#assertHeld()]);
     this.#seq += 1;
     const seq = this.#seq;
     await this.record({ kind: "intent", seq, operation, on, ...(rollout && { rollout }) });

@@ -44,6 +44,11 @@ export class HeldLock {
     this.#lock = lock;
   }
 
+  /** See {@link ClusterLock.hasManager}. */
+  get hasManager(): boolean {
+    return this.#lock?.hasManager ?? false;
+  }
+
   /** See {@link ClusterLock.meet}. */
   async meet(manager: ManagerApi, signal: AbortSignal, swarm?: SwarmObject): Promise<void> {
     await this.#lock?.meet(manager, signal, swarm);
@@ -137,6 +142,11 @@ export class ClusterLock implements Lock {
     if (!isFirst) return;
     const free = await this.#requireFree(manager, swarm ? lockIn(swarm) : await readSwarmLock(manager, signal), signal);
     this.#seenVersion = free.swarm.version;
+  }
+
+  /** Whether a manager has answered this command. */
+  get hasManager(): boolean {
+    return this.#client !== undefined;
   }
 
   /** Forgets the swarm, which is about to be removed or switched off: there is nothing to release in it. */

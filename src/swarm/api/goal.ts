@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { haltOf } from "../tasks/data-spec.ts";
 import type { ServiceGoal } from "../tasks/evidence.ts";
-import { labels, text } from "./values.ts";
+import { labels, nanosecondsPerMillisecond, text } from "./values.ts";
 
 /** Set by users: `server` or `one-shot`, for a service whose restart policy allows both. */
 const kindLabel = "belt.kind";
@@ -27,6 +27,7 @@ const specSchema = z.object({
       RestartPolicy: z.object({ Condition: text }).nullish(),
     })
     .nullish(),
+  UpdateConfig: z.object({ Monitor: count }).nullish(),
   EndpointSpec: z.object({ Ports: z.array(z.unknown()).nullish() }).nullish(),
 });
 
@@ -37,7 +38,7 @@ export function goalOf({
   jobIteration,
   oneShot,
 }: Pick<ServiceGoal, "update" | "jobIteration"> & { readonly spec: unknown; readonly oneShot?: unknown }): ServiceGoal {
-  const { Labels, Mode, TaskTemplate, EndpointSpec } = specSchema.parse(spec);
+  const { Labels, Mode, TaskTemplate, UpdateConfig, EndpointSpec } = specSchema.parse(spec);
   const { Replicated, ReplicatedJob, Global, GlobalJob } = Mode ?? {};
   const [isGlobal, isJob] = [Boolean(Global ?? GlobalJob), Boolean(ReplicatedJob ?? GlobalJob)];
   const kindOf = (): ServiceGoal["kind"] => {
@@ -59,6 +60,7 @@ export function goalOf({
     update,
     kind: kindOf(),
     ...(EndpointSpec?.Ports?.length ? { hasPorts: true } : {}),
+    ...(UpdateConfig?.Monitor ? { monitorMs: UpdateConfig.Monitor / nanosecondsPerMillisecond } : {}),
     isOptional: isGlobal && Boolean(Labels["belt.optional"]),
     ...(halt && { replicas: halt.replicas, haltedBy: halt.command }),
   };

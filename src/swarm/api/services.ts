@@ -110,6 +110,9 @@ const serviceSchema = z
       // A stack file's `labels` outside of `deploy` go to the containers.
       dataLabel: Labels[dataLabel] ?? TaskTemplate?.ContainerSpec?.Labels[dataLabel],
       disposableLabel: Labels[disposableLabel] ?? TaskTemplate?.ContainerSpec?.Labels[disposableLabel],
+      ...((Labels["belt.backup"] ?? TaskTemplate?.ContainerSpec?.Labels["belt.backup"]) === "off" && {
+        isBackupOff: true,
+      }),
       moveLabel: Labels[moveLabel] ?? TaskTemplate?.ContainerSpec?.Labels[moveLabel],
     }),
   );

@@ -17,6 +17,8 @@ export interface ServiceGoal {
   readonly kind: "server" | "one-shot" | "run" | "unstated";
   /** Whether it publishes a port, and so is taken for a server if nothing tells how its task ended. */
   readonly hasPorts?: boolean;
+  /** Its `update_config.monitor` in milliseconds, if it has one. */
+  readonly monitorMs?: number;
   /** Whether it is global and may have no node. */
   readonly isOptional: boolean;
   /** The command that has stopped its tasks to work on their volumes, and that starts them again. */

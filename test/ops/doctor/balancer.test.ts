@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type BalancerStatus, balancerFindings, type TargetStatus } from "../../../src/ops/doctor/balancer.ts";
+import { type BalancerStatus, balancerFindings, type TargetStatus } from "../../../src/core/health/balancer.ts";
 import { reportOf } from "../../../src/util/finding.ts";
 import { aView, observed } from "../../cli/fakes.ts";
 import { aMachineSpec, aSpec } from "../../support/world.ts";

@@ -65,7 +65,8 @@ export function read(state: Simulation, call: Call): unknown {
   const version = versionOf?.(name) ?? engineVersion;
   if (path === "/version") return { Version: version, ApiVersion: "1.45", Os: "linux", Arch: "amd64" };
   const Name = state.machines[name]?.hostname ?? name;
-  if (path === "/info") return { ID: name, Name, ServerVersion: version, Swarm: localBody(state, name) };
+  const SystemTime = new Date(state.nowMs).toISOString();
+  if (path === "/info") return { ID: name, Name, SystemTime, ServerVersion: version, Swarm: localBody(state, name) };
   const { id, swarm } = managed(state, name);
   const [, subject, key] = path.split("/");
   const filters = filtersIn(query);
@@ -447,6 +448,7 @@ function taskBody({
   return {
     ID: id,
     CreatedAt,
+    UpdatedAt: Status.Timestamp,
     ServiceID: serviceId,
     Slot: slot,
     NodeID: nodeId,

@@ -13,7 +13,7 @@ import {
 } from "./state.ts";
 
 /** What containers do unless a {@link Behavior} says otherwise. */
-const usual = { startMs: 1000, stopMs: 0, runMs: 60_000, error: "", ends: false, exitsCleanly: false };
+const usual = { startMs: 1000, stopMs: 0, runMs: 60_000, error: "", crash: "", ends: false, exitsCleanly: false };
 
 /** The engine's defaults, in nanoseconds as in a spec. */
 const restartDelayNs = 5e9;
@@ -94,7 +94,7 @@ class Round {
   /** What a task's node does with it, and reports if it lives. */
   #report(task: Task): void {
     const { state, desired, sinceMs, nodeId } = task;
-    const { startMs, stopMs, runMs, error, ends, exitsCleanly } = this.#behaviorOf(task);
+    const { startMs, stopMs, runMs, error, crash, ends, exitsCleanly } = this.#behaviorOf(task);
     if (state === "pending") {
       if (desired === "shutdown") this.#set(task, { state: "shutdown" });
     } else if (!this.#nodes.has(nodeId)) this.#set(task, { state: "orphaned" });
@@ -108,6 +108,8 @@ class Round {
     else if (state === "ready" && desired !== "ready") this.#set(task, { state: "starting" });
     else if (state === "starting" && this.#timer.reached(sinceMs + startMs))
       this.#set(task, { state: error ? "failed" : "running", error });
+    else if (state === "running" && crash && this.#timer.reached(sinceMs + runMs))
+      this.#set(task, { state: "failed", error: crash });
     else if (
       state === "running" &&
       (desired === "complete" || ends || isMigration(task)) &&

@@ -146,6 +146,8 @@ export interface Behavior {
   readonly stopMs?: number;
   /** How long the task of a job runs. */
   readonly runMs?: number;
+  /** The error with which they end after `runMs`. */
+  readonly crash?: string;
   /** Whether they exit with 0 after `runMs` although they are no job's. */
   readonly ends?: boolean;
   /** Whether they are reported to have exited with 0 after their machine was off. */

@@ -3,6 +3,7 @@ import { type FirewallFault, machinesIn, type Observed } from "../../../core/obs
 import { closingThem, type Exposure, exposuresOf } from "../../../core/plan/exposure.ts";
 import { healthLine, isHealthy, swarmHealth } from "../../../core/plan/swarm-health.ts";
 import { isEnding } from "../../../core/run/interrupted.ts";
+import type { Condition } from "../../../ops/doctor/condition.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { poll } from "../../../util/async/wait.ts";
 import { BeltError } from "../../../util/errors.ts";
@@ -127,12 +128,21 @@ export const status: CliCommand = {
       for (const line of [...risks, ...conditionLines(unseen, context.globals.cluster)]) say(context, line);
     }
     await followManager(context, cluster);
-    // A service that exited with 0 is most likely a finished one-shot, even if its container is no longer there to prove it.
-    const failsCheck = conditions.some(({ kind, service }) => kind !== "unknown" || service === undefined);
-    const isWhole = isHealthy(health) && !isUnformed && !hasOutsider(observed) && !(isCheck && failsCheck);
+    const isWhole =
+      isHealthy(health) && !isUnformed && !hasOutsider(observed) && !(isCheck && conditions.some(failsCheck));
     return goals.length > 0 || isWhole ? exitCodes.done : exitCodes.unhealthy;
   },
 };
+
+/** The only warnings that fail `--check`: users' monitoring relies on it for them. */
+const monitored =
+  /^(disks|certificates|watcher)\.|^backup\.((volumes-)?(missing|overdue)|old-keys)$|^balancer\.(left-out|check-fails)$/;
+
+/** A service that exited with 0 is most likely a finished one-shot, even if its container is no longer there to prove it. */
+function failsCheck({ kind, name, code = "", service }: Condition): boolean {
+  if (kind === "warning") return name === "nodes" || monitored.test(code);
+  return kind === "problem" || service === undefined;
+}
 
 /** Whether the managers' machines exist, but none of them reported a swarm. */
 function hasIdleManagers({ machines, trouble }: Observed): boolean {

@@ -1,3 +1,4 @@
+import type { Condition } from "../../../ops/doctor/condition.ts";
 import { isBeltError, messageOf } from "../../../util/errors.ts";
 import { type FindingReport, problem, reportOf, unknown, warning } from "../../../util/finding.ts";
 import { count } from "../../arguments/units.ts";
@@ -59,7 +60,11 @@ async function checkCluster(context: CliContext): Promise<readonly FindingReport
       ...[
         ...examined,
         ...conditions.map(
-          (one): FindingReport => ({ ...one, name, kind: one.kind === "unknown" ? "unknown" : "warning" }),
+          (one): FindingReport => ({
+            ...one,
+            name,
+            kind: one.kind === "unknown" || !ofServices(one) ? one.kind : "warning",
+          }),
         ),
       ]
         .filter(({ what }) => !warnings.some((warning) => warning.startsWith(what))) // both name the engines' faults
@@ -74,6 +79,11 @@ async function checkCluster(context: CliContext): Promise<readonly FindingReport
     }
     return [reportOf(unknown("cluster.unknown", "cluster", messageOf(error)))];
   }
+}
+
+/** A balancer's checks and targets follow the services. */
+function ofServices({ name, code = "" }: Condition): boolean {
+  return name !== "balancer" || ["balancer.check-fails", "balancer.no-targets", "balancer.missing"].includes(code);
 }
 
 /** A finding as the JSON document has it. */

@@ -1,7 +1,3 @@
-import { type ClusterContext, machinesByName } from "../../core/context.ts";
-import type { Observed } from "../../core/observe/observed.ts";
-import { findBalancer } from "../../core/resources/balancer.ts";
-import { type ResourceContext, standingIn } from "../../core/resources/scope.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Balancer, Target } from "../../providers/resources/balancer.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
@@ -10,6 +6,10 @@ import { belt, type Finding, finding, problem, unknown, warning } from "../../ut
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
+import { type ClusterContext, machinesByName } from "../context.ts";
+import type { Observed } from "../observe/observed.ts";
+import { findBalancer } from "../resources/balancer.ts";
+import { type ResourceContext, standingIn } from "../resources/scope.ts";
 
 /** Where clients reach a balancer. */
 export interface BalancerAddress {

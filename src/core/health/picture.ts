@@ -1,0 +1,45 @@
+import type { Ending } from "../../swarm/tasks/endings.ts";
+import type { ClusterContext } from "../context.ts";
+import { machinesIn, type Observed } from "../observe/observed.ts";
+import type { ResourceContext } from "../resources/scope.ts";
+import type { BalancerStatus } from "./balancer.ts";
+import { type ServicesStatus, servicesStatus } from "./services.ts";
+
+/** What works at one moment. `status`, `doctor`, the page, the watcher and the verdict on every change all judge this. */
+export interface Picture {
+  /** The machines, their nodes and the quorum. */
+  readonly observed: Observed;
+  readonly services: ServicesStatus;
+  /** Absent if the cluster file has none. */
+  readonly balancer: BalancerStatus | undefined;
+}
+
+/** The context for taking a picture. */
+export type PictureContext = ResourceContext & Pick<ClusterContext, "vault">;
+
+/** What the caller knows already, and so is not asked again. */
+interface Known {
+  readonly balancer?: Promise<BalancerStatus | undefined> | undefined;
+  readonly endings?: Map<string, Ending>;
+}
+
+/** Completes an observation. Changes nothing; what cannot be asked is unknown in the picture, and no error. */
+export async function takePicture(
+  context: PictureContext,
+  observed: Observed,
+  known: Known,
+  signal: AbortSignal,
+): Promise<Picture> {
+  const askBalancer = async (): Promise<BalancerStatus> =>
+    (await known.balancer) ?? (await import("./balancer.ts")).balancerStatus(context, machinesIn(observed), signal);
+  const [services, balancer] = await Promise.all([
+    servicesStatus(context, observed, signal, known.endings),
+    context.spec.balancer && askBalancer(),
+  ]);
+  return { observed, services, balancer };
+}
+
+/** Why a picture has nothing of the swarm's services; `undefined` if it has them. */
+export function whyUnseen({ observed, services }: Picture): string | undefined {
+  return observed.nodes ? services.error : (observed.swarmError ?? "no manager answers");
+}

@@ -1,0 +1,133 @@
+import { machineNameOf } from "../../swarm/machine-name.ts";
+import { crashLoopOf, steadyMs } from "../../swarm/tasks/crash-loop.ts";
+import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
+import { type Judged, type Lack, lackText, slotOf } from "../../swarm/tasks/judge.ts";
+import { isOwnerUpdating } from "../../swarm/tasks/moving.ts";
+import { belt, problem, warning } from "../../util/finding.ts";
+import { visibleLine } from "../../util/text/visible.ts";
+import { type Comparison, type Damage, requested, retiredNodes } from "./damage.ts";
+import type { Picture } from "./picture.ts";
+
+/** The longest `update_config.monitor` that a change waits for, in milliseconds. */
+export const longestMonitorMs = 600_000;
+
+/** A service that has lost tasks, or has new ones that have yet to stay up. */
+export interface ServiceDamage extends Damage {
+  readonly lack: Lack;
+}
+
+/** How many tasks of each service ran, by its id. */
+export function runningIn({ services }: Picture): ReadonlyMap<string, number> {
+  return new Map(services.judged.map(({ service, running }) => [service.id, running]));
+}
+
+/** The ids of the services that were crashing already. */
+export function crashingIn({ observed, services }: Picture): ReadonlySet<string> {
+  const nowMs = observed.leaderNowMs ?? observed.at ?? 0;
+  const isCrashing = (one: Judged): boolean =>
+    crashLoopOf(one, services.tasks.get(one.service.id) ?? [], nowMs).length > 0;
+  return new Set(services.judged.filter(isCrashing).map(({ service }) => service.id));
+}
+
+/** Compares the services of one picture after another with those before a change. */
+export class ServiceWatch {
+  readonly #ran: ReadonlyMap<string, number>;
+  readonly #before: ReadonlyMap<string, Judged>;
+  readonly #machines: ReadonlyMap<string, string>;
+  /** Why a service's crashes are its own, by its id. The swarm soon forgets the task that showed it. */
+  readonly #ownFaults: Map<string, string>;
+  /** Since when each new task has been running, by the clock's `elapsed`. */
+  readonly #sinceMs = new Map<string, number>();
+
+  /** @param ran how many tasks must run again, by service id. */
+  constructor(before: Picture, ran: ReadonlyMap<string, number> = runningIn(before)) {
+    this.#ran = ran;
+    this.#before = new Map(before.services.judged.map((one) => [one.service.id, one]));
+    this.#machines = new Map(before.observed.nodes?.map((node) => [node.id, machineNameOf(node)]));
+    const crashing = [...crashingIn(before)].filter((id) => !this.#isOwed(id));
+    this.#ownFaults = new Map(crashing.map((id) => [id, "it was crashing before this command"]));
+  }
+
+  see(comparison: Comparison, elapsedMs: number): readonly ServiceDamage[] {
+    const { before, now, isStep } = comparison;
+    const retired = isStep ? new Set() : retiredNodes(comparison);
+    const [wasUp, isUp] = [upIn(before), upIn(now)];
+    const isElecting = now.observed.nodes?.some(({ status }) => status === "unknown");
+    return now.services.judged.flatMap((judged): readonly ServiceDamage[] => {
+      const { id, name, goal } = judged.service;
+      const had = this.#ran.get(id) ?? 0;
+      if (had === 0 || goal.isJob || goal.kind === "run") return [];
+      const old = before.services.tasks.get(id)?.filter(wasUp) ?? [];
+      const running = now.services.tasks.get(id)?.filter(isUp) ?? [];
+      const [oldIds, runningIds] = [idsOf(old), idsOf(running)];
+      const lost = old.filter((task) => !runningIds.has(task.id));
+      const isRetired = lost.length > 0 && lost.every(({ nodeId }) => retired.has(nodeId));
+      // A global service wants nothing of a node that is away, or that no longer fits.
+      const least = !goal.isGlobal ? 0 : isStep ? had : goal.isOptional ? 0 : 1;
+      const should = Math.max(least, Math.min(had, judged.desired));
+      const watchMs = Math.min(Math.max(steadyMs, goal.monitorMs ?? 0), longestMonitorMs);
+      const steady = running.filter((task) => oldIds.has(task.id) || this.#ageMs(task, now, elapsedMs) >= watchMs);
+      const finished = [...judged.good, ...judged.unclear].filter(({ state }) => state !== "running");
+      if (slotsIn([...steady, ...finished]) >= should) return [];
+
+      const lack = { id, name, running: slotsIn(running), should };
+      const isUnplaced = judged.state === "unplaced" && !isElecting;
+      const excuse = isUnplaced && isRetired ? requested : this.#excuse(judged, lost, comparison);
+      const fix = belt("ps", name);
+      if (slotsIn([...running, ...finished]) >= should) {
+        const message = `the new tasks of ${name} have not stayed up for ${watchMs / 1000} s`;
+        return [{ finding: warning("services.short", name, message, fix), state: "unproven", excuse, lack }];
+      }
+      const known = idsOf(before.services.tasks.get(id) ?? []);
+      const isFailing = isUnplaced || judged.state === "stuck" || judged.failures.some((task) => !known.has(task.id));
+      const reason = judged.desired === 0 ? "no available node meets its constraints" : judged.reason;
+      const finding = problem("services.short", name, visibleLine(`${lackText([lack])}: ${reason}`), fix);
+      return [{ finding, state: isFailing ? "failing" : "starting", excuse, lack }];
+    });
+  }
+
+  /** Whether it has lacked tasks since an earlier change. */
+  #isOwed(id: string): boolean {
+    return (this.#ran.get(id) ?? 0) > (this.#before.get(id)?.running ?? 0);
+  }
+
+  /** The leader's timestamps count the time in which the command was busy with other work. */
+  #ageMs({ id, updatedMs }: TaskDetails, { observed: { leaderNowMs } }: Picture, elapsedMs: number): number {
+    const stampedMs = leaderNowMs && updatedMs ? leaderNowMs - updatedMs : 0;
+    const sinceMs = Math.min(this.#sinceMs.get(id) ?? elapsedMs, elapsedMs - stampedMs);
+    this.#sinceMs.set(id, sinceMs);
+    return elapsedMs - sinceMs;
+  }
+
+  /** Why the command is not to blame, given the tasks that ran before it and have ended. */
+  #excuse(
+    { service, failures, state }: Judged,
+    lost: readonly TaskDetails[],
+    { changes }: Comparison,
+  ): string | undefined {
+    const { id, name } = service;
+    if (this.#isOwed(id)) return undefined;
+    const machineOf = ({ nodeId }: TaskDetails): string => this.#machines.get(nodeId) ?? "";
+    const crashed = idsOf(failures.filter((task) => task.state !== "rejected"));
+    const alone = lost.find((task) => crashed.has(task.id) && !changes.hasDisturbed(machineOf(task)));
+    if (alone && !this.#ownFaults.has(id)) this.#ownFaults.set(id, `a task ended by itself on ${machineOf(alone)}`);
+    if (this.#ownFaults.has(id) && state !== "unplaced") return this.#ownFaults.get(id);
+    if (changes.has(`service ${name}`)) return undefined;
+    if (isOwnerUpdating(service) && this.#before.get(id)?.service.update !== "paused") return "it is being updated";
+    return lost.some((task) => changes.has(machineOf(task))) ? undefined : "its machines were not changed";
+  }
+}
+
+/** Tells the tasks that run and are meant to. */
+function upIn({ observed: { nodes = [] } }: Picture): (task: TaskDetails) => boolean {
+  const alive = new Set(nodes.flatMap(({ id, status }) => (status === "down" ? [] : id)));
+  return ({ state, isEnding, nodeId }) => state === "running" && !isEnding && alive.has(nodeId);
+}
+
+function idsOf(tasks: readonly TaskDetails[]): ReadonlySet<string> {
+  return new Set(tasks.map(({ id }) => id));
+}
+
+function slotsIn(tasks: readonly TaskDetails[]): number {
+  return new Set(tasks.map(slotOf)).size;
+}

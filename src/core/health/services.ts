@@ -1,0 +1,105 @@
+import { crashLoopOf } from "../../swarm/tasks/crash-loop.ts";
+import type { Ending } from "../../swarm/tasks/endings.ts";
+import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
+import { isShort, type Judged, unclearText, whyOverrun } from "../../swarm/tasks/judge.ts";
+import { listingTimeMs } from "../../swarm/tasks/listing-time.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { messageOf } from "../../util/errors.ts";
+import { belt, type Finding, problem, unknown, warning } from "../../util/finding.ts";
+import { visibleLine } from "../../util/text/visible.ts";
+import type { EngineContext, SwarmContext } from "../context.ts";
+import { judgeServices } from "../observe/judge-services.ts";
+import { machinesIn, type Observed } from "../observe/observed.ts";
+import { readingDeadlineMs } from "../observe/query-swarm.ts";
+
+/** The swarm's services, and the tasks that they were judged by. */
+export interface ServicesStatus {
+  readonly judged: readonly Judged[];
+  /** By service id, the oldest first. */
+  readonly tasks: ReadonlyMap<string, readonly TaskDetails[]>;
+  /** Why the manager that listed the nodes did not list the services. */
+  readonly error?: string;
+}
+
+/** Reads and judges the services; there are none if no manager has answered. @param found see {@link judgeServices}. */
+export async function servicesStatus(
+  context: EngineContext,
+  observed: Observed,
+  signal: AbortSignal,
+  found: Map<string, Ending> = new Map(),
+): Promise<ServicesStatus> {
+  const { deps, sessions } = context;
+  const { timeoutMs = readingDeadlineMs, by = "", nodes = [] } = observed;
+  const manager = machinesIn(observed).get(by);
+  if (!manager) return { judged: [], tasks: new Map() };
+  let count = 0;
+  try {
+    const late = {
+      ms: readingDeadlineMs,
+      what: `${by} did not list the services`,
+      patienceMs: () => Math.max(readingDeadlineMs, timeoutMs, sessions.patienceMs([manager])) + listingTimeMs(count),
+    };
+    const [services, tasks] = await withDeadline(late, deps.clock, signal, async (inner) => {
+      const { engine } = await sessions.open(manager, timeoutMs, inner);
+      const listing = engine.services.list(inner).then((listed) => {
+        count = listed.reduce((sum, { desired }) => sum + desired, 0);
+        return listed;
+      });
+      return await Promise.all([listing, engine.tasks.history(inner)]);
+    });
+    const judged = await judgeServices(context, { services, tasks, nodes, found, machines: () => observed }, signal);
+    return { judged, tasks: Map.groupBy(tasks, ({ serviceId }) => serviceId) };
+  } catch (error) {
+    signal.throwIfAborted();
+    return { judged: [], tasks: new Map(), error: messageOf(error) };
+  }
+}
+
+/** From how many failures in a row on a replica is reported to be in a crash loop. */
+const loopFailures = 3;
+
+/** What is wrong with the services. Only a crash loop takes another request. */
+export async function serviceFindings(
+  context: SwarmContext,
+  { observed, services: { judged, tasks, error } }: { readonly observed: Observed; readonly services: ServicesStatus },
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  if (error !== undefined)
+    return [unknown("services.unknown", "services", `the state of the services is unknown: ${error}`, belt("status"))];
+  const nowMs = observed.leaderNowMs ?? context.deps.clock.now();
+  // A task that ends with 0 and is started again is how many run a periodic job.
+  const loops = judged.map((one) =>
+    crashLoopOf(one, tasks.get(one.service.id) ?? [], nowMs).filter(({ state }) => state === "failed"),
+  );
+  if (loops.every(({ length }) => length < loopFailures)) return judged.flatMap(findingsOf);
+  const changeBefore = await (await import("./last-change.ts")).lastChanges(context, observed, signal);
+  return judged.flatMap((one, index) => {
+    const [{ name, goal }, loop = [], found] = [one.service, loops[index], findingsOf(one)];
+    if (!loop[0] || loop.length < loopFailures || goal.isJob) return found;
+    const change = changeBefore(name, loop[0]);
+    const since = change === undefined ? "" : `; belt's last change before that: ${visibleLine(change)}`;
+    if (found[0]) return { ...found[0], message: `${found[0].message}; it is in a crash loop${since}` };
+    const message = visibleLine(`service ${name} runs now, but is in a crash loop: ${loop.at(-1)?.error}`) + since;
+    // The same fix as while it is down, by which a watcher knows its alert.
+    return warning("services.crash-loop", name, message, belt("docker service ps --no-trunc", name));
+  });
+}
+
+function findingsOf(judged: Judged): readonly Finding[] {
+  const { service, ready, desired, reason, unclear, down } = judged;
+  const { name } = service;
+  const details = belt("docker service ps --no-trunc", name);
+  if (judged.state === "overrun") {
+    const fix = belt("docker service rm", name);
+    return [problem("services.overrun", name, visibleLine(`service ${name}: ${whyOverrun}`), fix)];
+  }
+  if (!isShort(judged))
+    return unclear.length > 0 ? [unknown("services.unclear", name, visibleLine(unclearText(name)), details)] : [];
+  const what = visibleLine(`service ${name} runs ${ready} of ${desired} tasks: ${reason}`);
+  if (judged.isOverlooked) return [problem("services.not-scheduled", name, what, belt("service restart", name))];
+  // A task that failed would fail again; one that was only stopped needs no more than a start.
+  const isStopped = down.length > 0 && down.every(({ error }) => error === "");
+  const mayLeaveData = service.constraints.length === 0 && service.mounts?.some(({ type }) => type === "volume");
+  const start = belt("docker service update --force --detach", name);
+  return [problem("services.short", name, what, isStopped && !mayLeaveData ? start : details)];
+}

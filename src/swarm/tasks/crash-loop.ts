@@ -1,0 +1,40 @@
+import type { TaskDetails } from "./evidence.ts";
+import { slotOf, type Verdict } from "./judge.ts";
+
+/** How long a new task must run before it counts as working, in milliseconds. It is Docker's default for `update_config.monitor`. */
+export const steadyMs = 5000;
+
+/** Failures that are further apart are no loop, in milliseconds. */
+const longestPeriodMs = 3_600_000;
+
+/** How long it may take to replace a task, in milliseconds. */
+const moveMs = 20_000;
+
+/**
+ * The failures of a replica that keeps crashing, the oldest first; empty if none does. The loop is over once a task has
+ * run for clearly longer than the time between two failures.
+ *
+ * @param nowMs by the leader's clock.
+ */
+export function crashLoopOf(
+  { failures }: Pick<Verdict, "failures">,
+  tasks: readonly TaskDetails[],
+  nowMs: number,
+): readonly TaskDetails[] {
+  if (failures.length === 0) return [];
+  const failed = new Set(failures);
+  const loops = [...Map.groupBy(tasks, slotOf).values()].map((slot) => {
+    const current = slot.findLast(({ isEnding }) => !isEnding);
+    const run = slot.filter((task) => failed.has(task) && task.image === current?.image);
+    const [last, previous] = run.toReversed();
+    if (!current || !last) return [];
+    const periodMs = previous ? last.updatedMs - previous.updatedMs : 0;
+    // A move or an update may cut a task short before it has failed.
+    const isOld = slot.some(
+      (task) => task.state === "shutdown" && task.updatedMs - last.updatedMs > 2 * periodMs + moveMs,
+    );
+    const hasOutlived = current.state === "running" && nowMs - current.updatedMs >= Math.max(steadyMs, 1.2 * periodMs);
+    return periodMs > longestPeriodMs || isOld || hasOutlived ? [] : run;
+  });
+  return loops.reduce((longest, one) => (one.length > longest.length ? one : longest), []);
+}

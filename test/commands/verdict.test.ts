@@ -1,0 +1,186 @@
+import { describe, expect, it } from "vitest";
+import "../../src/core/health/last-change.ts"; // virtual time does not wait for code that is being loaded
+import { accepting, groupsOf, openInWorld } from "../support/in-world.ts";
+import { memoryStore } from "../support/memory-store.ts";
+import { withHost, withSwarm } from "../support/swarm/state.ts";
+
+const { signal } = new AbortController();
+const onWorkers = ["node.role==worker"];
+const exit1 = "task: non-zero exit (1)";
+
+async function open(
+  tasks = [{ on: "node1", service: "api", constraints: onWorkers }],
+  own = {},
+  text = groupsOf("mg1", "node[1:3]"),
+) {
+  const world = await openInWorld(text, { hasPower: true }, memoryStore(), own);
+  await world.up();
+  world.change(() => ({ tasks }));
+  await world.wait(60_000);
+  world.news();
+  const swarm = () => Object.values(world.world().swarms)[0];
+  const change = (some) => world.change((now) => withSwarm(now, Object.keys(now.swarms)[0], some));
+  const node = (name) => swarm().nodes.find(({ on }) => on === name);
+  return {
+    ...world,
+    node,
+    /** The service's tasks on these machines exit after a while. */
+    crash: (service, names, runMs = 1000) =>
+      change({
+        behaviors: names.map((name) => ({ serviceId: `id-${service}`, nodeId: node(name).id, crash: exit1, runMs })),
+      }),
+    monitor: (seconds) => {
+      const { spec, version } = swarm().services["id-api"];
+      change({ services: { "id-api": { version, spec: { ...spec, UpdateConfig: { Monitor: seconds * 1e9 } } } } });
+    },
+    notes: () => world.events.flatMap((event) => (event.event === "note" ? event.message : [])).join("\n"),
+    evacuate: (force = false) =>
+      world.with((one) => one.nodes.evacuate(["node1"], { force, deadlineMs: 60_000 }, signal)),
+    restart: (names, options = {}) => world.with((one) => one.machines.restart(names, options, signal)),
+    conditions: () => world.with(async (one) => one.health(await one.observe({ swarm: true }, signal), {}, signal)),
+  };
+}
+
+/** A command throws, or reports a machine's failure. */
+const errorOf = (command) =>
+  command.then(
+    ({ failures }) => failures[0]?.error,
+    (error) => error,
+  );
+
+describe("a moved task that exits after a second", () => {
+  const nodeChange = (kind) => (one) => one.nodes.change(["node1"], { change: { kind } }, signal);
+  it.for([
+    ["evacuate", (one) => one.nodes.evacuate(["node1"], { force: false, deadlineMs: 60_000 }, signal)],
+    ["swarm drain", nodeChange("drain")],
+    ["swarm leave", nodeChange("leave")],
+    ["rm", (one) => one.machines.remove(["node1"], accepting, signal)],
+    ["upgrade engine", (one) => one.machines.upgrade(["node1"], { ...accepting, what: "engine" }, signal)],
+  ])("fails %s, which opens the node again and leaves its machine alone", async ([command, run]) => {
+    await using world = await open();
+    world.crash("api", ["node2", "node3"]);
+    const { code, message } = await errorOf(world.with(run));
+    expect(code, message).toBe("change.harmful");
+    expect(message).toBe(
+      `after belt ${command} changed node1, api runs 0 of 1 tasks: ${exit1}\nbelt has taken back the drain of node1, and that has mended it`,
+    );
+    expect(world.node("node1").availability).toBe("active");
+    expect(world.news().filter((entry) => /^(install|leave|remove) /.test(entry))).toEqual([]);
+    expect((await world.with((one) => one.plan({}, signal))).changes).toEqual([]);
+  });
+
+  it.for([
+    ["--force", {}, true],
+    ["--allow-outage", { allowOutage: true }, false],
+  ])("is only reported with %s", async ([_, own, force]) => {
+    await using world = await open(undefined, own);
+    world.crash("api", ["node2", "node3"]);
+    expect((await world.evacuate(force)).kind).toBe("done");
+    expect(world.node("node1").availability).toBe("drain");
+    expect(world.notes()).toContain("now api runs 0 of 1 tasks");
+  });
+
+  it("halts a restart before the next machine, and is no evidence against the first", async () => {
+    await using world = await open();
+    world.crash("api", ["node2", "node3"]);
+    world.watch(() => {
+      if (!world.world().ledger.includes("restart node1")) return;
+      world.watch(() => {});
+      world.crash("api", ["node1", "node2", "node3"]);
+    });
+    const { message } = await errorOf(world.restart(["node1", "node2"]));
+    expect(message).toBe(`node1 is back, but api runs 0 of 1 tasks: ${exit1}`);
+    expect(world.news().filter((entry) => entry.startsWith("restart "))).toEqual(["restart node1"]);
+  });
+});
+
+it("watches a task for its update_config.monitor", async () => {
+  await using world = await open();
+  world.monitor(20);
+  world.crash("api", ["node2", "node3"], 15_000);
+  expect((await errorOf(world.evacuate())).code).toBe("change.harmful");
+});
+
+it("a later crash shows as a crash loop with the change before it, until a task outlives the others", async () => {
+  await using world = await open();
+  world.crash("api", ["node2", "node3"], 40_000);
+  expect((await world.evacuate()).kind).toBe("done");
+  await world.wait(150_000);
+  expect(await world.conditions()).toMatchObject([
+    {
+      code: "services.crash-loop",
+      kind: "warning",
+      what: expect.stringContaining("last change before that: belt evacuate"),
+    },
+  ]);
+  world.crash("api", []);
+  await world.wait(60_000);
+  expect(await world.conditions()).toEqual([]);
+});
+
+it("puts back a label that a service needs", async () => {
+  const withLabel = groupsOf("mg1", "node1").replace("role: worker", "role: worker, labels: { disk: ssd }");
+  await using world = await open(
+    [{ on: "node1", service: "db", constraints: ["node.labels.disk==ssd"] }],
+    {},
+    withLabel,
+  );
+  await world.describe(groupsOf("mg1", "node1"));
+  expect((await errorOf(world.up())).message).toMatch(
+    /db runs 0 of 1 tasks: no suitable node.*\nbelt has taken back the change of labels on node1, and that has mended it/,
+  );
+  await world.describe(withLabel);
+  expect((await world.up()).kind).toBe("unchanged");
+});
+
+it("a task that fits on no other node ends as announced", async () => {
+  await using world = await open(undefined, {}, groupsOf("mg1", "node1"));
+  expect((await world.evacuate()).kind).toBe("done");
+  expect(world.notes()).toMatch(/api runs 0 of 1 tasks: no suitable node.*as requested/);
+});
+
+describe("no command fails for", () => {
+  const two = [
+    { on: "node1", service: "api", constraints: onWorkers },
+    { on: "mg1", service: "cron", constraints: ["node.role==manager"] },
+  ];
+
+  it.for([0, 1, 2, 3, 4, 5, 6, 7])("a service that was crashing already, at second %i of its cycle", async (second) => {
+    await using world = await open();
+    world.crash("api", ["node1", "node2", "node3"], 2000);
+    await world.wait(30_000 + second * 1000);
+    expect(await errorOf(world.restart(["node1", "node2", "node3"]))).toBeUndefined();
+  });
+
+  it.for([
+    [
+      "a service that begins to crash on another machine",
+      (world) => world.crash("cron", ["mg1"]),
+      "cron runs 0 of 1 tasks",
+    ],
+    [
+      "another machine that dies",
+      (world) => world.change((now) => withHost(now, "node3", { isEngineOff: true })),
+      "node3 is down",
+    ],
+  ])("%s, which is mentioned", async ([_, strike, text]) => {
+    await using world = await open(two);
+    if (text.includes("down")) world.monitor(40);
+    world.watch(() => {
+      if (!world.world().ledger.includes("drain node1")) return;
+      world.watch(() => {});
+      strike(world);
+    });
+    expect(await errorOf(world.evacuate())).toBeUndefined();
+    expect(world.notes()).toContain(text);
+  });
+});
+
+it("a command without changes takes no picture", async () => {
+  await using world = await open();
+  const calls = [];
+  world.watch((call) => calls.push(call));
+  expect((await world.up()).kind).toBe("unchanged");
+  expect(calls.join()).toContain("/nodes");
+  expect(calls.join()).not.toContain("/tasks");
+});
