@@ -38,6 +38,7 @@ export type {
   Plan,
 } from "./core/plan/planned.ts";
 export type { ListedDisk } from "./core/resources/disks/kept.ts";
+export type { ProxyStatus } from "./core/resources/haproxy/survey.ts";
 export type { EditedFile, FileChange, FileEdit } from "./core/run/file-edit.ts";
 export type { LockState } from "./core/run/lock-state.ts";
 export type { Overrides } from "./core/run/overrides.ts";

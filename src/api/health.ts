@@ -30,12 +30,26 @@ export async function health(
     ofWatcher(context, observed, signal),
     exposedWatchers(context, observed),
     picture.then((one) => ofBalancer(context, one)),
+    ofRecords(context, picture, options, signal),
   ]);
   return found.flat().map(conditionOf);
 }
 
 async function ofBalancer(context: ClusterContext, { balancer, observed }: Picture): Promise<readonly Finding[]> {
   return balancer ? (await import("../core/health/balancer.ts")).balancerFindings(context, balancer, observed) : [];
+}
+
+/** They are read beside the rest of the picture, so that no other check waits for the DNS service. */
+async function ofRecords(
+  context: ClusterContext,
+  picture: Promise<Picture>,
+  { dnsAgeMs = 0 }: HealthReading,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  if (!context.spec.dns) return [];
+  const { recordFindings, recordsStatus } = await import("../core/health/records.ts");
+  const records = await recordsStatus(context, context.spec.dns, dnsAgeMs, signal);
+  return recordFindings({ ...(await picture), records });
 }
 
 /** Machines with an installed watcher that somebody has opened for tasks without belt. */

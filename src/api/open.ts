@@ -10,6 +10,7 @@ import type { Trust } from "../state/offered-provider.ts";
 import { systemClock } from "../util/async/clock.ts";
 import { answerTimeoutOf, lockWaitOf, withAnswerTimeout } from "../util/async/patience.ts";
 import { pathExists } from "../util/fs/host-files.ts";
+import { probePort } from "../util/net/probe-port.ts";
 import { runProcess } from "../util/process/processes.ts";
 import { surroundings } from "../util/process/surroundings.ts";
 import { jitter } from "../util/random.ts";
@@ -124,6 +125,7 @@ function workspaceFor(options: WorkspaceOptions): Workspace & ClusterOpener {
     run: runProcess,
     providers: withPlugins(providers, own),
     connect: createConnect({ clock: around.clock }),
+    probePort,
   };
   return workspaceOn(around, async () => parts, {
     trust: typeof trust === "function" ? trust : ({ name }) => trust.includes(name),

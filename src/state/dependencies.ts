@@ -2,6 +2,7 @@ import type { ProviderPlugin } from "../providers/provider.ts";
 import type { Connect } from "../ssh/connection.ts";
 import type { RefusedLogins } from "../ssh/openssh/refused-logins.ts";
 import type { Clock } from "../util/async/clock.ts";
+import type { ProbePort } from "../util/net/probe-port.ts";
 import type { ReadPage } from "../util/net/read-page.ts";
 import type { RunProcess } from "../util/process/processes.ts";
 import type { Surroundings } from "../util/process/surroundings.ts";
@@ -37,6 +38,8 @@ export interface Dependencies extends Surroundings {
   readonly refusedLogins?: RefusedLogins | undefined;
   /** Reads public pages; absent to look up nothing on the internet. */
   readonly readPage?: ReadPage;
+  /** Sends a request through a balancer that is being edited; absent to send none. */
+  readonly probePort?: ProbePort;
   /** Where journals, locks and cluster files are kept. */
   readonly store: Store;
 }

@@ -8,7 +8,7 @@ export type FindingCode =
   | `address.${"unreachable" | "blocked"}`
   | `backup.${"missing" | "overdue" | "old-keys" | "volumes-missing" | "volumes-overdue" | "volumes-unset"}`
   | `balancer.${"missing" | "no-targets" | "left-out" | "empty-groups" | "check-fails" | "port-unpublished"}`
-  | "balancer.port-partly-published"
+  | `balancer.${"port-partly-published" | "proxy-stopped" | "port-taken" | "machine-off"}`
   | `certificates.${"expired" | "expiring" | "external-ca" | "ca-lost" | "ca-outdated" | "rotation-interrupted"}`
   | `certificates.${"rotation-pending" | "old-ca-trusted" | "old-keys-restored"}`
   | "clocks.skewed"
@@ -18,6 +18,7 @@ export type FindingCode =
   | `data.${"of-other-stack" | "volume-moved" | "unfit-target" | "job-running" | "start-first" | "shared-by-replicas"}`
   | "data.shared-by-services"
   | `disks.${"full" | "nearly-full"}`
+  | `dns.${"missing" | "dead-address" | "other-zone"}`
   | `drifted.${"machine" | "engine" | "role" | "data-path-port" | "address-pools"}`
   | `engine.${"stopped" | "hung" | "api-error" | "no-containerd"}`
   | `engines.${"known-fault" | "outdated-runtime" | "disabled" | "mtu-too-large" | "no-default-mtu"}`

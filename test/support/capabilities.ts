@@ -6,7 +6,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
     "test/long/{locks,reconcile}.test.ts",
   ],
   backup: ["test/long/{backup,lost-manager,proven-backup,restore-elsewhere,restored-copy}.test.ts"],
-  balancer: ["test/long/{balancer,bind,haproxy,https}.test.ts"],
+  balancer: ["test/long/{balancer,balancer-outcomes,bind,haproxy,https}.test.ts"],
   bootstrap: [
     "test/integration/{docker-repository,host-key,proxy,registries}.test.ts",
     "test/long/{bare-images,boot-order,host-networks}.test.ts",

@@ -16,7 +16,9 @@ export async function realParts({ clock, env }: Pick<Dependencies, "clock" | "en
     opening ??= import("../../ssh/connect.ts").then(({ createConnect }) => createConnect({ clock }));
     return await (await opening)(...args);
   };
-  return { run: runProcess, providers, connect, readPage };
+  const probePort: Parts["probePort"] = async (...args) =>
+    (await import("../../util/net/probe-port.ts")).probePort(...args);
+  return { run: runProcess, providers, connect, readPage, probePort };
 }
 
 /** The library for the commands. */

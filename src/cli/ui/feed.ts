@@ -15,7 +15,7 @@ import type { Note, Panels, PastDecision } from "./messages.ts";
 import { Poll, type Source } from "./poll.ts";
 
 /** The pause between two reads of each panel, in milliseconds. The providers set that of the machines and the balancer. */
-const everyMs = { map: 1000, activity: 3000, health: 15_000, revisions: 15_000, backups: 30_000 };
+const everyMs = { map: 1000, activity: 3000, health: 15_000, revisions: 15_000, backups: 30_000, dns: 60_000 };
 
 /** How long the other polls leave the processor to the first picture, in milliseconds. */
 const firstPictureMs = 50;
@@ -167,7 +167,7 @@ export class Feed implements AsyncDisposable {
     const [cluster, observed] = [this.#cluster, this.#observed];
     if (observed.swarmError === notAsked) throw unavailable("the swarm has not been read yet");
     const [conditions, warnings] = await Promise.all([
-      cluster.health(observed, { balancer: Promise.resolve(this.#balancer) }, signal),
+      cluster.health(observed, { balancer: Promise.resolve(this.#balancer), dnsAgeMs: everyMs.dns }, signal),
       warningsOf(cluster, observed, { signal }),
     ]);
     const named = (text: string): string => forCluster(text, this.#with.named);
@@ -206,7 +206,10 @@ export class Feed implements AsyncDisposable {
 
   async #readBalancer(signal: AbortSignal): Promise<Panels["balancer"] | undefined> {
     const status = await this.#cluster.balancer(signal);
+    const proxiesOf = (one?: BalancerStatus) => (one?.kind === "found" ? one.proxies : undefined);
+    const isNews = !isDeepStrictEqual(proxiesOf(status), proxiesOf(this.#balancer ?? status));
     this.#balancer = status;
+    if (isNews) this.#polls.get("health")?.wake();
     if (!status) return undefined;
     if (status.kind !== "found") throw unavailable(status.kind === "missing" ? "it does not exist" : status.why);
     const { addresses, hostname, ports, targets } = status;

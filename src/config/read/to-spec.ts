@@ -165,7 +165,7 @@ function impliedFirewall(file: ClusterFile, { publishing, firewalls }: ProviderB
 }
 
 /** Opens HAProxy's ports to anyone, and the ports on which it reaches and checks its targets to the cluster's machines. */
-function withHaproxy(firewall: FirewallSpec, balancer: BalancerSpec | undefined): FirewallSpec {
+export function withHaproxy(firewall: FirewallSpec, balancer: BalancerSpec | undefined): FirewallSpec {
   if (balancer?.on === undefined) return firewall;
   const groups = [balancer.on];
   const isOpen = (port: number): boolean =>

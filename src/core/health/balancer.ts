@@ -1,5 +1,5 @@
 import type { Machine } from "../../providers/provider.ts";
-import type { Balancer, Target } from "../../providers/resources/balancer.ts";
+import type { Balancer, BalancerDriver, BalancerSettings, Target } from "../../providers/resources/balancer.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { messageOf } from "../../util/errors.ts";
 import { belt, type Finding, finding, problem, unknown, warning } from "../../util/finding.ts";
@@ -9,7 +9,9 @@ import { visibleLine } from "../../util/text/visible.ts";
 import { type ClusterContext, machinesByName } from "../context.ts";
 import type { Observed } from "../observe/observed.ts";
 import { findBalancer } from "../resources/balancer.ts";
+import type { ProxyStatus } from "../resources/haproxy/survey.ts";
 import { type ResourceContext, standingIn } from "../resources/scope.ts";
+import { proxyFinding } from "./proxies.ts";
 
 /** Where clients reach a balancer. */
 export interface BalancerAddress {
@@ -33,11 +35,18 @@ export type BalancerStatus =
       readonly ports: readonly { readonly port: number; readonly to: number }[];
       /** Its targets, and as `out` the machines of its groups that it does not list. */
       readonly targets: readonly TargetStatus[];
+      /** Its ports with their checks, and whether it sends PROXY headers. */
+      readonly settings?: BalancerSettings;
+      /** For HAProxy: its own machines. */
+      readonly proxies?: readonly ProxyStatus[];
     })
   /** It was not created yet, or somebody has removed it. */
   | { readonly kind: "missing" }
   /** It could not be asked. */
   | { readonly kind: "unknown"; readonly why: string };
+
+/** A balancer that has answered. */
+export type FoundBalancer = Extract<BalancerStatus, { kind: "found" }>;
 
 /** The machines of a listing that has just been made, if there is one. */
 type Listed = ReadonlyMap<string, Machine> | undefined;
@@ -66,7 +75,10 @@ export async function balancerStatus(context: Context, listed: Listed, signal: A
   let targetsMs = 0;
   const late = { ms: answerMs, what: "no answer", patienceMs: () => Math.max(targetsMs, sessions.patienceMs(hosts)) };
   const ask = async (inner: AbortSignal): Promise<BalancerStatus> => {
-    const at = await find(context, listed, inner);
+    // One instance asks each machine only once.
+    const haproxy =
+      on === undefined ? undefined : new (await import("../resources/haproxy/driver.ts")).Haproxy(context, on);
+    const at = await find(context, listed, inner, haproxy);
     if (!at) return { kind: "missing" };
     const { balancer, scope, driver } = at;
     targetsMs = driver.targetsMs ?? 0;
@@ -84,6 +96,8 @@ export async function balancerStatus(context: Context, listed: Listed, signal: A
       ...addressOf(balancer),
       ports: balancer.ports.map(({ port, to }) => ({ port, to })),
       targets: targets.toSorted((left, right) => naturalCompare(left.name, right.name)),
+      settings: { ports: balancer.ports, proxyProtocol: balancer.proxyProtocol },
+      ...(haproxy && { proxies: await haproxy.statuses(scope, inner) }),
     };
   };
   return await withDeadline(late, deps.clock, signal, ask).catch((error: unknown) => {
@@ -92,9 +106,14 @@ export async function balancerStatus(context: Context, listed: Listed, signal: A
   });
 }
 
-async function find(context: Context, listed: Listed, signal: AbortSignal): ReturnType<typeof findBalancer> {
+async function find(
+  context: Context,
+  listed: Listed,
+  signal: AbortSignal,
+  driver?: BalancerDriver,
+): ReturnType<typeof findBalancer> {
   const machines = [...(listed ?? (await machinesByName(context, signal))).values()];
-  return await findBalancer(context, { machines, service: new Map() }, signal);
+  return await findBalancer(context, { machines, service: new Map() }, signal, driver);
 }
 
 function addressOf({ addresses, hostname }: Balancer): BalancerAddress {
@@ -112,6 +131,11 @@ export function balancerFindings(
     return [unknown("balancer.unknown", name, `the state of the balancer is unknown: ${status.why}`)];
   if (status.kind === "missing")
     return [problem("balancer.missing", name, "the balancer of the cluster file does not exist", belt("up"))];
+  const lost = observed.machines
+    .filter(({ group, machine }) => group === spec.balancer?.on && !machine)
+    .map((view): ProxyStatus => ({ name: view.name, state: "off", ports: [] }));
+  const ofProxies = [...(status.proxies ?? []), ...lost].flatMap((proxy) => proxyFinding(proxy) ?? []);
+  if (status.proxies?.every(({ state }) => state !== "running")) return ofProxies;
   const serving = status.targets.filter(({ state }) => state === "in");
   const { machines, service } = standingIn(spec, observed);
   const taken = new Set(serving.map((target) => target.name));
@@ -142,5 +166,5 @@ export function balancerFindings(
       finding(isAll ? "problem" : "warning", "balancer.check-fails", names, what, belt("docker service ls")),
     );
   }
-  return findings.map((one) => ({ ...one, subject: name }));
+  return [...ofProxies, ...findings.map((one) => ({ ...one, subject: name }))];
 }

@@ -1,3 +1,5 @@
+import type { DnsTarget } from "../../providers/dns/dns.ts";
+import type { ResourceProblem } from "../../providers/resources/resource.ts";
 import type { Ending } from "../../swarm/tasks/endings.ts";
 import type { ClusterContext } from "../context.ts";
 import { machinesIn, type Observed } from "../observe/observed.ts";
@@ -12,6 +14,22 @@ export interface Picture {
   readonly services: ServicesStatus;
   /** Absent if the cluster file has none. */
   readonly balancer: BalancerStatus | undefined;
+  /** Absent if the cluster file has none, or they were not asked for. */
+  readonly records?: RecordsStatus | undefined;
+}
+
+/** The DNS names of the cluster file, as the DNS service has them. */
+export interface RecordsStatus {
+  readonly names: readonly {
+    /** With its zone. */
+    readonly name: string;
+    readonly target: DnsTarget;
+    readonly values: readonly string[];
+    /** Why clients do not get these values. */
+    readonly obstacle: ResourceProblem | undefined;
+  }[];
+  /** Why the DNS service could not be asked. */
+  readonly error?: string;
 }
 
 /** The context for taking a picture. */

@@ -15,10 +15,14 @@ import { Changes, type Comparison, type Damage, nodeDamage, requested } from "./
 import { type Picture, takePicture } from "./picture.ts";
 import { longestMonitorMs, ServiceWatch } from "./service-damage.ts";
 import { restoreNodes } from "./take-back.ts";
+import type { TrafficDamage, TrafficWatch } from "./traffic-damage.ts";
 
 /** How long something may be on its way back, and how long it may keep failing once nothing else is, in milliseconds. */
 export const recoveryMs = 300_000;
 const graceMs = 30_000;
+
+/** How long a wait uses one answer of a cloud's balancer or a DNS service, in milliseconds: they limit their calls. */
+const reuseMs = 5000;
 
 /** How many damages a message names. */
 const mostNamed = 10;
@@ -28,9 +32,9 @@ export interface Recovery {
   readonly before: Picture;
   /**
    * `drained`: tasks have left their nodes, and only services count. `step`: a rollout's machines are back, and everything gets
-   * {@link recoveryMs}. `end`: the command is done.
+   * {@link recoveryMs}. `edit`: the balancer has new settings, and only traffic counts. `end`: the command is done.
    */
-  readonly stage: "drained" | "step" | "end";
+  readonly stage: "drained" | "step" | "edit" | "end";
   /** How many tasks must run again, by service id, if not those of the picture. */
   readonly ran?: ReadonlyMap<string, number>;
   /** How long everything must work without a break, and the longest wait, in milliseconds. */
@@ -57,6 +61,7 @@ export class ChangeVerdict {
   readonly #mentioned = new Set<string>();
   readonly #turns = new Mutex();
   #before: Promise<Picture | undefined> | undefined;
+  #traffic: TrafficWatch | undefined;
   #failure: BeltError | undefined;
   #isOutageAllowed: boolean;
 
@@ -69,9 +74,24 @@ export class ChangeVerdict {
   /** Takes the first picture, unless there is one. A swarm that has not answered this command has nothing that is known to work. */
   async begin(signal: AbortSignal): Promise<void> {
     const { lock, spec } = this.#context;
-    this.#before ??=
-      lock.hasManager || spec.balancer || spec.dns ? this.picture(lock.hasManager, signal) : Promise.resolve(undefined);
+    this.#before ??= lock.hasManager || spec.balancer || spec.dns ? this.#first(signal) : Promise.resolve(undefined);
     await this.#before;
+  }
+
+  async #first(signal: AbortSignal): Promise<Picture> {
+    const [picture, records] = await Promise.all([
+      this.picture(this.#context.lock.hasManager, signal),
+      this.#records(0, signal),
+    ]);
+    if (picture.balancer || records)
+      this.#traffic = new (await import("./traffic-damage.ts")).TrafficWatch(this.#context);
+    await this.#traffic?.begin(picture, signal);
+    return { ...picture, records };
+  }
+
+  async #records(maxAgeMs: number, signal: AbortSignal): Promise<Picture["records"]> {
+    const { dns } = this.#context.spec;
+    return dns && (await import("./records.ts")).recordsStatus(this.#context, dns, maxAgeMs, signal);
   }
 
   /** Does without a verdict, because no machine will be left to ask. */
@@ -85,7 +105,7 @@ export class ChangeVerdict {
   }
 
   /** Unlike `observe`, it leaves the lock in the swarm alone, and spares the providers. */
-  async picture(withSwarm: boolean, signal: AbortSignal): Promise<Picture> {
+  async picture(withSwarm: boolean, signal: AbortSignal, balancer?: Picture["balancer"]): Promise<Picture> {
     const context = this.#context;
     const machines = context.fleet.lastList ?? (await machinesByName(context, signal));
     const answer = withSwarm ? await querySwarm(context, machines, signal) : undefined;
@@ -97,7 +117,28 @@ export class ChangeVerdict {
       at: context.deps.clock.now(),
       timeoutMs: answerDeadlineMs,
     };
-    return await takePicture(context, observed, { endings: this.#endings }, signal);
+    return await takePicture(
+      context,
+      observed,
+      { endings: this.#endings, balancer: Promise.resolve(balancer) },
+      signal,
+    );
+  }
+
+  /** Takes the pictures of one wait. The records follow the machines, and so count only at the end. */
+  #camera({ before, stage }: Pick<Recovery, "before" | "stage">, signal: AbortSignal): () => Promise<Picture> {
+    const { deps, spec } = this.#context;
+    let last: { readonly atMs: number; readonly picture: Picture } | undefined;
+    return async () => {
+      const recent = last && deps.clock.elapsed() - last.atMs < reuseMs ? last.picture : undefined;
+      const known = stage === "drained" ? before : spec.balancer?.on === undefined ? recent : undefined;
+      const [picture, records] = await Promise.all([
+        this.picture(before.observed.nodes !== undefined, signal, known?.balancer),
+        stage === "end" && before.records?.names.length ? this.#records(last ? reuseMs : 0, signal) : undefined,
+      ]);
+      if (!recent) last = { atMs: deps.clock.elapsed(), picture };
+      return { ...picture, records };
+    };
   }
 
   /** Waits until all that the command may have broken works again and has stayed so, or until it is clear that it does not. */
@@ -108,13 +149,17 @@ export class ChangeVerdict {
     const startMs = deps.clock.elapsed();
     let last: Judgement = { before, now: before, changes: this.changes, isStep, damages: [], excused: [] };
     let [calmMs, wholeMs] = [startMs, startMs];
+    const look = this.#camera({ before, stage }, signal);
     const isDecided = async (): Promise<boolean> => {
-      const comparison = { ...last, now: await this.picture(before.observed.nodes !== undefined, signal) };
+      const comparison = { ...last, now: await look() };
       const nowMs = deps.clock.elapsed();
       const ofServices = services.see(comparison, nowMs);
-      const all = [...nodeDamage(comparison), ...ofServices];
       const counts = ({ excuse, finding }: Damage): boolean =>
         !excuse && (isStep || !this.#mentioned.has(finding.subject));
+      const excused = new Set(ofServices.flatMap((one) => (counts(one) ? [] : one.finding.subject)));
+      const ofTraffic: readonly TrafficDamage[] =
+        (stage !== "drained" && (await this.#traffic?.see(comparison, excused, signal))) || [];
+      const all = stage === "edit" ? ofTraffic : [...nodeDamage(comparison), ...ofServices, ...ofTraffic];
       last = {
         ...comparison,
         damages: all.filter(counts),
@@ -130,6 +175,7 @@ export class ChangeVerdict {
       // Moved tasks may need one that stays down until its machine is back.
       if (stage === "drained" && this.#isRolling && all.some(({ excuse }) => excuse === requested))
         last = { ...last, damages: [] };
+      if (ofTraffic.some((one) => one.isFinal && counts(one))) return true;
       const broken = last.damages.filter(isBroken);
       if (broken.some(({ state }) => state === "starting")) calmMs = nowMs;
       wholeMs = broken.length > 0 ? Number.POSITIVE_INFINITY : Math.min(wholeMs, nowMs);
@@ -154,6 +200,28 @@ export class ChangeVerdict {
     const first = await this.#before;
     if (!first || this.#isOutageAllowed) return;
     await this.#turns.run(() => this.#require({ before: before ?? first, stage: "drained" }, signal));
+  }
+
+  /**
+   * Waits until an edited balancer has shown that it still serves.
+   *
+   * @param restore gives it the settings of a picture.
+   * @throws BeltError `change.harmful`, after that.
+   */
+  async requireServed(restore: (before: Picture) => Promise<void>, signal: AbortSignal): Promise<void> {
+    const [before, traffic] = [await this.#before, this.#traffic];
+    if (!before || !traffic) return;
+    if (before.balancer?.kind === "unknown")
+      this.#note(`the edit of the balancer was not checked: ${before.balancer.why}`);
+    if (this.#isOutageAllowed) return void (await this.recovery({ before, stage: "edit", ms: graceMs }, signal));
+    await this.#require({ before, stage: "edit" }, signal, async () => {
+      await restore(before);
+      return traffic.edits.length > 0 ? ["that edit (the cluster file still has it)"] : [];
+    });
+    for (const port of traffic.untested)
+      this.#note(
+        `test port ${port} of the balancer yourself: belt could not, because it got no HTTP or TLS answer there before the edit`,
+      );
   }
 
   /** The verdict on the whole command. @throws BeltError `change.harmful`, after taking back what can be. */
@@ -181,16 +249,20 @@ export class ChangeVerdict {
   }
 
   /** After one failure, nothing passes: the nodes that were opened again have tasks. */
-  async #require(recovery: Recovery, signal: AbortSignal): Promise<Judgement> {
+  async #require(
+    recovery: Recovery,
+    signal: AbortSignal,
+    takeBack?: () => Promise<readonly string[]>,
+  ): Promise<Judgement> {
     if (this.#failure) throw this.#failure;
     const judgement = await this.recovery(recovery, signal);
     const damages = judgement.damages.some(isBroken) ? judgement.damages.filter(isBroken) : judgement.damages;
     if (damages.length === 0) return judgement;
     const machines = judgement.before.observed.machines.flatMap(({ name }) => (this.changes.has(name) ? name : []));
-    const lines = [
-      `after belt ${this.#command} changed ${compressNames(machines) || this.changes.subjects.join(", ")}, ${damageText(damages)}`,
-    ];
-    const undone = await restoreNodes(this.#context, judgement, signal).catch((error: unknown) => {
+    const edits = takeBack && this.#traffic?.edits.join("; ");
+    const changed = edits ? `the balancer (${edits})` : compressNames(machines) || this.changes.subjects.join(", ");
+    const lines = [`after belt ${this.#command} changed ${changed}, ${damageText(damages)}`];
+    const undone = await (takeBack?.() ?? restoreNodes(this.#context, judgement, signal)).catch((error: unknown) => {
       signal.throwIfAborted();
       lines.push(`belt could not take the change back: ${messageOf(error)}`);
       return [];
@@ -202,7 +274,8 @@ export class ChangeVerdict {
       );
     }
     const anyway = undone.length > 0 ? "To make the change anyway, add --allow-outage. " : "";
-    const hint = `${anyway}Next: ${damages[0]?.finding.fix ?? belt("status")}`;
+    const fix = edits ? "correct balancer in the cluster file, then run belt up" : damages[0]?.finding.fix;
+    const hint = `${anyway}Next: ${fix ?? belt("status")}`;
     this.#failure = new BeltError("change.harmful", lines.join("\n"), { hint });
     throw this.#failure;
   }

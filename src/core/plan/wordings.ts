@@ -61,6 +61,8 @@ const wordings: Readonly<Record<string, readonly string[]>> = {
   firewall: ["put the firewall {} around all machines", "put the security group {} around the private network"],
   balancer: ["create a balancer for {} in front of {}"],
   haproxy: ["set up HAProxy on {} for {} in front of {}"],
+  updateHaproxy: ["update HAProxy on {}, which undoes *", "update HAProxy on {}"],
+  startHaproxy: ["start HAProxy on {}, which undoes *", "start HAProxy on {}"],
   forward: ["forward {} to port {} of the targets", "forward {} to port {} instead of {}"],
   unforward: ["stop forwarding {}"],
   proxyProtocol: ["turn the PROXY protocol {}"],

@@ -28,8 +28,9 @@ export async function findBalancer(
   context: ResourceContext,
   standing: Standing,
   signal: AbortSignal,
+  own?: BalancerDriver,
 ): Promise<(AtBalancer & { readonly driver: BalancerDriver }) | undefined> {
-  const { driver } = (await balancerOf(context)) ?? {};
+  const driver = own ?? (await balancerOf(context))?.driver;
   if (!driver) return undefined;
   const { balancer: { on } = {}, provider } = context.spec;
   const scope = on === undefined ? resourceScope(context, provider, standing) : haproxyScope(context, on, standing);

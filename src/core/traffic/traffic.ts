@@ -4,9 +4,11 @@ import type { ManagerApi } from "../../swarm/engine.ts";
 import { forAll, Mutex, mapBounded } from "../../util/async/concurrency.ts";
 import { poll, withProgress } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import { findingLine } from "../../util/finding.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { emit, machinesByName } from "../context.ts";
+import { proxyFinding } from "../health/proxies.ts";
 import { queryOwnNode } from "../observe/identity.ts";
 import { managersVia } from "../observe/managers.ts";
 import { observedFrom } from "../observe/observe.ts";
@@ -14,6 +16,7 @@ import type { MachineView, Observed } from "../observe/observed.ts";
 import { querySwarm, readingDeadlineMs } from "../observe/query-swarm.ts";
 import { isPresent, type PresentView } from "../plan/pick.ts";
 import { findBalancer } from "../resources/balancer.ts";
+import type { ProxyStatus } from "../resources/haproxy/survey.ts";
 import { followMachines } from "../resources/keep.ts";
 import { type ResourceContext, type Standing, standingIn } from "../resources/scope.ts";
 import { runTrafficHook } from "./hooks.ts";
@@ -84,6 +87,8 @@ export class Traffic {
   readonly #removed = new Set<string>();
   /** Machines that did not come back well: this command does not wait for them again. */
   readonly #failed = new Set<string>();
+  /** The names of the balancer's own machines that this command has taken out. */
+  readonly #takenProxies = new Set<string>();
   /** Machines that are not new, if `hooks.afterReturn` needs to know. */
   #known: Set<string> | undefined;
 
@@ -127,6 +132,7 @@ export class Traffic {
       // Those that stand in come first. If that fails, the drain finds out whether it matters.
       if (fresh.length > 0 && (isConcerned || this.hasAbsences))
         await this.#admit(seen, { except: fresh }, signal).catch(() => signal.throwIfAborted());
+      await this.#guardProxies(seen, fresh, leaving, signal);
       const due = await this.#announce(seen, views, leaving, signal);
       if (isConcerned) await this.#withWayOut(due, signal, () => this.#drain(seen, due, leaving, signal));
       if (!leaving.movesTasks) for (const one of due) if (one.stage === "announced") one.stage = "out";
@@ -175,7 +181,7 @@ export class Traffic {
         });
       const required = this.#onlyWarns ? [] : names;
       const lenient = [...this.#released.values()].flatMap(({ view, isLenient }) => (isLenient ? view.name : []));
-      return await this.#admit(seen, { required }, signal).catch((error: unknown) => {
+      const errors = await this.#admit(seen, { required }, signal).catch((error: unknown) => {
         signal.throwIfAborted();
         const failure = notPutBack(error);
         const concerned = seen.machines.filter(
@@ -184,6 +190,15 @@ export class Traffic {
         if (concerned.length === 0) this.#note(failure.message);
         return new Map(concerned.map(({ name }) => [name, failure]));
       });
+      // `up` refuses a taken port beforehand, unless it is about to give that port up.
+      const back = this.#command === "up" ? [] : seen.machines.filter(({ name }) => required.includes(name));
+      const blocked = (await this.#proxies(seen, back, signal)).flatMap((proxy) => {
+        const found = proxy.state === "blocked" && required.includes(proxy.name) && proxyFinding(proxy);
+        return found
+          ? [[proxy.name, new BeltError("guard.unhealthy", found.message, { hint: `Next: ${found.fix}` })] as const]
+          : [];
+      });
+      return new Map([...errors, ...blocked]);
     });
   }
 
@@ -276,6 +291,54 @@ export class Traffic {
 
   #concerns(view: Pick<PresentView, "name" | "group">): boolean {
     return isTarget(this.#context.spec, view) || isInRecords(this.#context.spec, view);
+  }
+
+  /** The state of all machines with HAProxy, if one of them is among these. */
+  async #proxies(
+    seen: Seen,
+    among: readonly Pick<Machine, "group">[],
+    signal: AbortSignal,
+  ): Promise<readonly ProxyStatus[]> {
+    const on = this.#context.spec.balancer?.on;
+    if (on === undefined || among.every(({ group }) => group !== on)) return [];
+    const { Haproxy } = await import("../resources/haproxy/driver.ts");
+    return await new Haproxy(this.#context, on).statuses(this.#standing(seen), signal);
+  }
+
+  /** Announces that the last working HAProxy goes. @throws BeltError `guard.unhealthy` if one that went before it has not come back. */
+  async #guardProxies(
+    seen: Seen,
+    machines: readonly Machine[],
+    { force }: Leaving,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const read = async () => {
+      const all = (await this.#proxies(seen, machines, signal)).filter(({ name }) => !this.keepsOut(name));
+      const { going = [], staying = [] } = Object.groupBy(all, ({ name }) =>
+        machines.some((one) => one.name === name) ? "going" : "staying",
+      );
+      const served = staying.flatMap(({ ports }) => ports);
+      return {
+        going,
+        staying,
+        unserved: [...new Set(going.flatMap(({ ports }) => ports))].filter((port) => !served.includes(port)),
+      };
+    };
+    let now = await read();
+    const isClear = (): boolean => now.unserved.length === 0 || now.staying.every(({ state }) => state !== "running");
+    const wait = { ms: checksMs, everyMs: 1000, what: "no other HAProxy has a healthy target" };
+    if (!isClear())
+      await poll(this.#context.deps, wait, signal, async () => {
+        now = await read();
+        return isClear();
+      });
+    for (const { name } of now.going) this.#takenProxies.add(name);
+    if (now.unserved.length === 0) return;
+    const message = `no HAProxy besides that on ${compressNames(now.going.map(({ name }) => name))} serves ${portsText(now.unserved)}`;
+    const lost = now.staying.find(({ name }) => this.#takenProxies.has(name));
+    if (!lost || force || this.#onlyWarns) return this.#note(`${message}: requests will fail until one does`);
+    const found = proxyFinding(lost);
+    throw new BeltError("guard.unhealthy", message, { hint: found ? findingLine(found) : "To see why: belt status" });
   }
 
   /** Runs `hooks.beforeDrain` for those that have not had it. If it fails, no machine counts as out. */

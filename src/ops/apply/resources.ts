@@ -1,11 +1,14 @@
+import { withHaproxy } from "../../config/read/to-spec.ts";
 import { type ClusterContext, reach } from "../../core/context.ts";
-import { observe } from "../../core/observe/observe.ts";
+import type { Picture } from "../../core/health/picture.ts";
+import { verdictOf } from "../../core/health/verdict-of.ts";
+import { observe, observeSwarm } from "../../core/observe/observe.ts";
 import type { Observed, SharedChange } from "../../core/observe/observed.ts";
 import { isPresent } from "../../core/plan/pick.ts";
 import { namesWith, type Proposal } from "../../core/plan/proposal.ts";
 import { commonHoldings, optionalHoldings } from "../../core/resources/holdings.ts";
 import { inspectResources, type ResourceDrift } from "../../core/resources/inspect.ts";
-import { keepAfter, notePlaces } from "../../core/resources/keep.ts";
+import { keepAfter, notePlaces, prepareProvider } from "../../core/resources/keep.ts";
 import { standingIn } from "../../core/resources/scope.ts";
 import type { RunResults } from "../../core/run/results.ts";
 import { trafficOf } from "../../core/traffic/traffic-of.ts";
@@ -51,12 +54,46 @@ export async function keepResources(
   if (!scope && due.length === 0 && !results.changed && holdings.every(({ isFormer }) => !isFormer))
     return await notePlaces(context, holdings);
   const standing = standingIn(context.spec, await observe(context, true, signal));
-  const keep = (): Promise<boolean> => keepAfter(context, holdings, { standing, due }, signal);
   const turns = due.filter(({ risk, resource }) => risk === "cuts-traffic" && resource?.verb === "update");
+  const keep = async (): Promise<boolean> => {
+    try {
+      return await keepAfter(context, holdings, { standing, due }, signal);
+    } finally {
+      // Also after a failure: the next command would take a harmful edit for the state before it.
+      if (turns.some(({ provider }) => provider === "balancer") && !signal.aborted)
+        await (await verdictOf(context))?.requireServed((before) => restoreBalancer(run, before, signal), signal);
+    }
+  };
   const going = namesWith(turns.some(({ provider }) => provider === "dns") ? run.changes : [], "destroy", "replace");
   const forgotten = observed.machines.filter(isPresent).filter(({ name }) => going.has(name));
   const traffic = turns.length > 0 ? trafficOf(context) : undefined;
   if (await (traffic?.redirect(keep, forgotten, signal) ?? keep())) results.changed = true;
+}
+
+/** Gives the balancer the settings and the groups of an earlier picture, and opens the firewalls for them. */
+async function restoreBalancer(
+  { context, results }: { readonly context: ClusterContext; readonly results: RunResults },
+  before: Picture,
+  signal: AbortSignal,
+): Promise<void> {
+  const { spec } = context;
+  if (!spec.balancer || before.balancer?.kind !== "found") return;
+  const [{ servingGroups }, { applyFirewalls }] = await Promise.all([
+    import("../../core/health/traffic-damage.ts"),
+    import("./only-firewalls.ts"),
+  ]);
+  const groups = [...new Set([...spec.balancer.groups, ...servingGroups(before)])];
+  const balancer = { ...spec.balancer, ...before.balancer.settings, groups };
+  const former = {
+    ...context,
+    spec: { ...spec, balancer, firewall: spec.firewall && withHaproxy(spec.firewall, balancer) },
+  };
+  const observed = await observe(context, true, signal);
+  const holdings = (await optionalHoldings(former)).filter(({ kind, isFormer }) => kind === "balancer" && !isFormer);
+  if (balancer.on === undefined) await prepareProvider(former, spec.provider, [], signal);
+  await keepAfter(former, holdings, { standing: standingIn(spec, observed), due: [] }, signal);
+  if (spec.firewall)
+    await applyFirewalls(former, observed.nodes ? await observeSwarm(context, signal) : observed, results, signal);
 }
 
 /** Makes the selected changes to the disks of running machines that have no pipeline in this run. */

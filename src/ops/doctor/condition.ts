@@ -3,7 +3,16 @@ import { areaOf, type Finding, type FindingReport, reportOf } from "../../util/f
 /** Something that is wrong with a cluster now, or that could not be asked. */
 export interface Condition extends FindingReport {
   readonly kind: "problem" | "warning" | "unknown";
-  readonly name: "managers" | "nodes" | "services" | "disks" | "certificates" | "backup" | "watcher" | "balancer";
+  readonly name:
+    | "managers"
+    | "nodes"
+    | "services"
+    | "disks"
+    | "certificates"
+    | "backup"
+    | "watcher"
+    | "balancer"
+    | "dns";
   /** The name of the service that it is about, if it is about one. */
   readonly service?: string;
 }

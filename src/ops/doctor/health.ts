@@ -24,6 +24,8 @@ export interface HealthOptions {
   readonly allDisks?: boolean;
   /** The answer of a call of `Cluster.balancer` that is under way, so that the balancer is not asked twice. */
   readonly balancer?: Promise<BalancerStatus | undefined>;
+  /** For callers that poll: how old the list of DNS records may be, in milliseconds. By default, the DNS service is asked. */
+  readonly dnsAgeMs?: number;
 }
 
 /** The same, for a caller that has its own questions for the machines. */

@@ -26,6 +26,7 @@ import { bytesText } from "../../util/text/bytes-text.ts";
 import { up } from "../apply/up.ts";
 import { type BackupPlace, backupsIn } from "../backup/store.ts";
 import { takeBackup } from "../backup/take-backup.ts";
+import type { Condition } from "../doctor/condition.ts";
 import { releaseReturned } from "../drain/held-services.ts";
 import { closedWindow } from "../rollout/order.ts";
 import type { News } from "./alerts.ts";
@@ -37,6 +38,7 @@ interface Keeping {
   readonly observed: Observed;
   readonly record: SharedRecord;
   readonly services: readonly SwarmService[];
+  readonly conditions: readonly Condition[];
   /** Whether all nodes and services are well. */
   readonly isWell: boolean;
 }
@@ -87,7 +89,7 @@ export class Upkeep {
     if (!keeping) this.#last.clear();
     if (!keeping) return [];
     const finders: readonly (readonly [Kind, () => Promise<Chore | undefined> | Chore | undefined])[] = [
-      ["traffic", () => this.#dueTraffic(context, keeping.observed, signal)],
+      ["traffic", () => this.#dueTraffic(context, keeping, signal)],
       ["backup", () => dueBackup(context, this.#place(context), signal)],
       ["release", () => dueRelease(context, keeping)],
       ["reinstall", () => dueReinstall(context, keeping)],
@@ -118,12 +120,12 @@ export class Upkeep {
   }
 
   /** Machines that have failed or come back leave or enter the balancer and the DNS records. */
-  async #dueTraffic(context: ClusterContext, observed: Observed, outer: AbortSignal): Promise<Chore | undefined> {
+  async #dueTraffic(context: ClusterContext, keeping: Keeping, outer: AbortSignal): Promise<Chore | undefined> {
     const { balancer, dns, hooks } = context.spec;
     if (!(balancer || dns || hooks)) return undefined;
     this.#following ??= new (await import("./following.ts")).Following();
     const following = this.#following;
-    if (!(await following.isDue(context, observed, outer))) return undefined;
+    if (!(await following.isDue(context, keeping, outer))) return undefined;
     const work: Work = async ({ signal }) => {
       await observeSwarm(context, signal); // takes the lock in the swarm
       await context.lock.assertHeld();
@@ -134,7 +136,13 @@ export class Upkeep {
       await locked(context, [], signal, work);
       following.done();
     };
-    return { what: "send traffic to the machines in service", run };
+    const stopped = keeping.conditions.flatMap(({ code, machines = [] }) =>
+      code === "balancer.proxy-stopped" ? machines : [],
+    );
+    return {
+      what: stopped.length > 0 ? `start HAProxy on ${stopped.join(", ")}` : "send traffic to the machines in service",
+      run,
+    };
   }
 }
 

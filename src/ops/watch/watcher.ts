@@ -221,7 +221,13 @@ export class Watcher implements AsyncDisposable {
       !repair &&
       watched.every(({ state }) => state === "well") &&
       this.#survey.conditions.every(({ name }) => name !== "services");
-    const keeping = { observed, record, isWell, services: this.#survey.workload.services };
+    const keeping = {
+      observed,
+      record,
+      isWell,
+      conditions: this.#survey.conditions,
+      services: this.#survey.workload.services,
+    };
     const doesUpkeep = livingWatchers(record, nowMs)[0] === this.#id;
     const news = await this.#upkeep.keepUp(context, doesUpkeep ? keeping : undefined, signal);
     const open = async () => this.#options.open(await readRevision(this.#own, manager, this.#digest ?? "", signal));

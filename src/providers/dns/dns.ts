@@ -53,6 +53,8 @@ export interface Zone {
    * reply makes no twin.
    */
   change(changes: readonly RecordChange[], signal: AbortSignal): Promise<void>;
+  /** Whether the same servers have a zone of this full name. It then answers for its names, even without a delegation. */
+  hasChild?(name: string, signal: AbortSignal): Promise<boolean>;
 }
 
 /** What a DNS plug-in gets from beltkit. */

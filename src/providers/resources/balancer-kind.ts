@@ -88,7 +88,11 @@ function creationOf({ ports, groups, on }: BalancerSpec): string {
   return `${what} for ${ports.map(({ port }) => `${port}/tcp`).join(", ")} in front of ${groups.join(", ")}`;
 }
 
-function differences(found: Balancer, wanted: BalancerSettings): readonly ResourceChange[] {
+/** The changes that give a balancer other settings. */
+export function differences(
+  found: BalancerSettings & Pick<Balancer, "pending" | "risky">,
+  wanted: BalancerSettings,
+): readonly ResourceChange[] {
   const update = (what: string, cuts = false): ResourceChange => ({
     verb: "update",
     what,
@@ -99,7 +103,7 @@ function differences(found: Balancer, wanted: BalancerSettings): readonly Resour
     if (!now) return update(`forward ${port}/tcp to port ${to} of the targets`);
     return [
       ...(now.to === to ? [] : [update(`forward ${port}/tcp to port ${to} instead of ${now.to}`, true)]),
-      ...(checkText(now.check) === checkText(check) ? [] : [update(`check ${port}/tcp by ${checkText(check)}`)]),
+      ...(checkText(now.check) === checkText(check) ? [] : [update(`check ${port}/tcp by ${checkText(check)}`, true)]),
     ];
   });
   const closed = found.ports.filter(({ port }) => wanted.ports.every((one) => one.port !== port));
@@ -109,7 +113,7 @@ function differences(found: Balancer, wanted: BalancerSettings): readonly Resour
     ...ofPorts,
     ...closed.map(({ port }) => update(`stop forwarding ${port}/tcp`, true)),
     ...(found.proxyProtocol === wanted.proxyProtocol || found.ports.length === 0 ? [] : [ofProxy]),
-    ...(found.pending ?? []).map((what) => update(what)),
+    ...(found.pending ?? []).map((what) => update(what, found.risky?.includes(what))),
   ];
 }
 

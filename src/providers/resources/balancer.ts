@@ -14,6 +14,8 @@ export interface Balancer extends BalancerSettings {
   readonly hostname?: { readonly name: string; readonly aliasZone?: string };
   /** Its other differences from the scope that `ensure` corrects, as lines of the plan: "change the balancer's type to lb21". */
   readonly pending?: readonly string[];
+  /** Those lines of `pending` that may cut traffic. */
+  readonly risky?: readonly string[];
   /** Why only a new balancer can match the scope, if that is so: "it is in nyc3, and the cluster in fra1". */
   readonly unfit?: string;
 }

@@ -15,41 +15,6 @@ const during = (trouble: RegExp) => (entry: Entry) => entry.troubles.some((one) 
 /** Faults of belt that are not fixed yet. A run names them and goes on. The fix of a fault deletes its item. */
 const knownFaults: readonly KnownFault[] = [
   {
-    name: "a dead HAProxy goes unnoticed",
-    what: /^status --check finds nothing, but (lb\d,? )+does|^lb\d does not answer, and no alert/,
-    when: during(/^(HAProxy stopped|port taken)/),
-  },
-  {
-    name: "a restart does not check that the balancer is back",
-    what: /^lb\d answered before belt restart/,
-    when: during(/^port taken/),
-  },
-  {
-    name: "an edit of the balancer takes the site down",
-    what: /^lb\d answered before|^status --check finds nothing, but (lb\d,? )+does|^lb\d does not answer, and no alert/,
-    when: during(/^(balancer checks a missing page|unexpected PROXY header)/),
-  },
-  {
-    name: "a record is set in the wrong zone",
-    what: /dns www.child names no machine/,
-    when: during(/^record in another zone/),
-  },
-  {
-    name: "a file system that could not grow leaves the plan",
-    what: /data disk of \w+ is too small/,
-    when: (_, past) => past.some(({ command }) => command?.output.includes("could not grow")),
-  },
-  {
-    name: "a moved task is not watched",
-    what: /^api answered before belt (?!stack|service|rollback)/,
-    when: during(/^api cannot start anew/),
-  },
-  {
-    name: "a rollback returns to a moment without a service",
-    what: /^api answered before belt stack rollback/,
-    when: ({ after }) => after.services && !after.services.api,
-  },
-  {
     name: "a service leaves its data without a word",
     what: /empty database|rows are missing/,
     when: (_, past, { world }) => world.data === "unpinned" && past.some(faultOf),

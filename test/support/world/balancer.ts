@@ -7,6 +7,7 @@ import { type Around, changeWorld, countLook, handled, readWorld, type World } f
 
 /** The balancer of a world. Its ledger has `target in`, `target out` and `target gone`, and when belt first reads `healthy` or `quiet`. */
 export interface WorldBalancer extends BalancerSettings {
+  readonly editedMs?: number;
   /** By machine id. */
   readonly targets: Readonly<Record<string, WorldTarget>>;
 }
@@ -35,6 +36,8 @@ export interface TrafficTraits {
 
 /** How long the checks take to pass. */
 const riseMs = 6000;
+/** How long targets stay healthy after the check was changed to the page /missing. */
+const fallMs = 15_000;
 
 /** A balancer whose targets are healthy where a port answers: on the routing mesh, or in host mode beside a running task. */
 export function worldBalancer(folder: string, around: Around): BalancerDriver {
@@ -57,7 +60,9 @@ export function worldBalancer(folder: string, around: Around): BalancerDriver {
     find: () => call("find", found),
     ensure: (_, { spec: { ports, proxyProtocol } }) =>
       call("ensure", () => {
-        changeWorld(folder, ({ balancer }) => ({ balancer: { targets: {}, ...balancer, ports, proxyProtocol } }));
+        changeWorld(folder, ({ balancer, nowMs: editedMs }) => ({
+          balancer: { targets: {}, ...balancer, ports, proxyProtocol, editedMs },
+        }));
         return found(readWorld(folder));
       }),
     targets: () =>
@@ -92,7 +97,8 @@ function targetIn(world: World, id: string, { name, isIn, sinceMs }: WorldTarget
   const { machine } = world.machines[name] ?? {};
   const isUp = machine?.id === id && machine.state.kind === "running" && !failing.includes(name);
   const health = (world.balancer?.ports ?? []).map(({ port, check }) => {
-    const passes = isUp && answers(world, name, check.port);
+    const isNotFound = check.path === "/missing" && world.nowMs - (world.balancer?.editedMs ?? 0) >= fallMs;
+    const passes = isUp && !isNotFound && answers(world, name, check.port);
     const status = isBlind || (isIn && ageMs < riseMs) ? "unknown" : passes ? "healthy" : "unhealthy";
     return { port, status, ...(status === "unhealthy" && { detail: "connection refused" }) } as const;
   });

@@ -47,7 +47,7 @@ async function checkCluster(context: CliContext): Promise<readonly FindingReport
     const examined = await cluster.examine(observed, context.signal);
     // The examination covers the rest of the cluster's health, in more depth.
     const conditions = (await cluster.health(observed, {}, context.signal)).filter(({ name }) =>
-      ["services", "backup", "watcher", "balancer"].includes(name),
+      ["services", "backup", "watcher", "balancer", "dns"].includes(name),
     );
     const name = `cluster ${cluster.name}`;
     return [
@@ -83,6 +83,7 @@ async function checkCluster(context: CliContext): Promise<readonly FindingReport
 
 /** A balancer's checks and targets follow the services. */
 function ofServices({ name, code = "" }: Condition): boolean {
+  if (name === "dns") return false;
   return name !== "balancer" || ["balancer.check-fails", "balancer.no-targets", "balancer.missing"].includes(code);
 }
 

@@ -82,6 +82,7 @@ function byFamily(addresses: readonly string[]): readonly Answer[] {
   ].flatMap((answer) => (answer.values.length > 0 ? { ...answer, values: valuesOf(answer) } : []));
 }
 
-function canonical(value: string): string {
+/** An address in the spelling in which it is compared. */
+export function canonical(value: string): string {
   return isIP(value) === 6 ? new SocketAddress({ address: value, family: "ipv6" }).address : value;
 }

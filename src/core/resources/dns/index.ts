@@ -7,6 +7,7 @@ import { balancerOf, findBalancer } from "../balancer.ts";
 import type { ResourceContext, Standing } from "../scope.ts";
 import type { Destinations } from "./answers.ts";
 import { diffZone, type NameDiff, type ZoneWish } from "./diff.ts";
+import { inChildZones } from "./obstacles.ts";
 
 /** How often a zone is listed and changed, if a change meets somebody else's or its reply is lost. */
 const mostRounds = 3;
@@ -21,15 +22,7 @@ export async function dnsKind(
   place: Pick<DnsSpec, "provider" | "zone" | "options">,
   wanted: DnsSpec | undefined,
 ): Promise<ResourceKind> {
-  const { clock, env, random, emit, providers } = context.deps;
-  const plugin = await findDnsService(place.provider, providers);
-  if (!plugin)
-    throw new BeltError("usage.plugin", `there is no DNS service "${place.provider}" for the zone ${place.zone}`, {
-      hint: `Install the package beltkit-provider-${place.provider}, or give its path under "providers" in the cluster file.`,
-    });
-  const note = (message: string): void => emit({ event: "note", at: clock.now(), message });
-  const findZone: FindZone = async (zone, signal) =>
-    guardMethods(await plugin.zone({ clock, env, random, note }, { zone, options: place.options }, signal), ["list"]);
+  const { plugin, findZone, note } = await openDnsService(context, place);
   const base = { zone: place.zone, abilities: plugin };
   const wishOf = async (scope: ResourceScope, signal: AbortSignal): Promise<ZoneWish> => {
     const { clusterId, machines, service, onlyFollows } = scope;
@@ -51,11 +44,13 @@ export async function dnsKind(
     stage: "after",
     needs: ["balancer"],
     inspect: async (scope, signal) => {
-      const listing = findZone(place.zone, signal).then((zone) => zone?.list(signal));
-      const [sets, wish] = await Promise.all([listing, wishOf(scope, signal)]);
+      const listing = findZone(place.zone, signal).then((zone) =>
+        Promise.all([zone?.list(signal), zone && wanted && inChildZones(zone, wanted, signal)]),
+      );
+      const [[sets, hidden = []], wish] = await Promise.all([listing, wishOf(scope, signal)]);
       if (!sets) return { changes: [], problems: wanted ? [await noZone(plugin, place.zone, findZone, signal)] : [] };
       const diffs = diffZone(sets, wish);
-      return { changes: diffs.flatMap(({ changes }) => changes), problems: problemsIn(diffs) };
+      return { changes: diffs.flatMap(({ changes }) => changes), problems: [...problemsIn(diffs), ...hidden] };
     },
     ensure: async (scope, signal) => {
       const [zone, wish] = await Promise.all([findZone(place.zone, signal), wishOf(scope, signal)]);
@@ -72,6 +67,26 @@ export async function dnsKind(
       return zone ? (await write(zone, wish, signal)).map(({ name }) => `the DNS name ${name}`) : [];
     },
   };
+}
+
+/** A zone's DNS service. Calls no API. @throws BeltError `usage.plugin` if it is not installed. */
+export async function openDnsService(
+  context: Pick<ResourceContext, "deps">,
+  place: Pick<DnsSpec, "provider" | "zone" | "options">,
+): Promise<{ readonly plugin: DnsPlugin; readonly findZone: FindZone; note(message: string): void }> {
+  const { clock, env, random, emit, providers } = context.deps;
+  const plugin = await findDnsService(place.provider, providers);
+  if (!plugin)
+    throw new BeltError("usage.plugin", `there is no DNS service "${place.provider}" for the zone ${place.zone}`, {
+      hint: `Install the package beltkit-provider-${place.provider}, or give its path under "providers" in the cluster file.`,
+    });
+  const note = (message: string): void => emit({ event: "note", at: clock.now(), message });
+  const findZone: FindZone = async (zone, signal) =>
+    guardMethods(await plugin.zone({ clock, env, random, note }, { zone, options: place.options }, signal), [
+      "list",
+      "hasChild",
+    ]);
+  return { plugin, findZone, note };
 }
 
 type FindZone = (name: string, signal: AbortSignal) => Promise<Zone | undefined>;

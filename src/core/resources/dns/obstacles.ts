@@ -1,7 +1,8 @@
-import type { RecordSet } from "../../../providers/dns/dns.ts";
+import type { DnsSpec, RecordSet, Zone } from "../../../providers/dns/dns.ts";
 import { fullName } from "../../../providers/dns/zone-file.ts";
 import type { Problem } from "../../../providers/provider.ts";
 import type { ResourceProblem } from "../../../providers/resources/resource.ts";
+import { forAll } from "../../../util/async/concurrency.ts";
 import { type Abilities, isPointer } from "./answers.ts";
 import { clusterIn, type Mark, markName } from "./marks.ts";
 
@@ -21,6 +22,26 @@ const besideCname = ["RRSIG", "NSEC"];
 export function obstacleTo(name: string, asCname: boolean, listed: ListedZone): ResourceProblem | undefined {
   const found = ofPlace(name, listed) ?? ofOwner(name, listed) ?? (asCname ? ofCname(name, listed) : undefined);
   return found && { key: ["dns", "records", name], ...found };
+}
+
+/** The names for which another zone of the same servers answers. No listing of the parent shows that. */
+export async function inChildZones(
+  parent: Zone,
+  { zone, records }: DnsSpec,
+  signal: AbortSignal,
+): Promise<readonly ResourceProblem[]> {
+  const endings = (name: string): readonly string[] =>
+    name
+      .split(".")
+      .flatMap((label, index, all) => (/^[@*]$/.test(label) ? [] : fullName(all.slice(index).join("."), zone)));
+  const asked = [...new Set(records.flatMap(({ name }) => endings(name)))];
+  const children = await forAll(asked, async (one) => (await parent.hasChild?.(one, signal)) && one, 8);
+  return records.flatMap(({ name }) => {
+    const child = endings(name).find((one) => children.includes(one));
+    if (child === undefined) return [];
+    const message = `the zone ${zone} does not answer for ${fullName(name, zone)}: its server also has the zone ${child}`;
+    return { key: ["dns", "records", name], message, hint: `Set dns.zone to ${child}, or choose another name.` };
+  });
 }
 
 function ofPlace(name: string, { zone, at }: ListedZone): Problem | undefined {

@@ -8,8 +8,20 @@ import { compressNames } from "../../../util/ranges/ranges.ts";
 import { type ClusterContext, emit, providerNames } from "../../context.ts";
 import { installTools } from "../../hosts/packages/install-tools.ts";
 import type { Server, Setup } from "./config.ts";
-import { applySetup, isInStep, type ProxyHost, removeHaproxy } from "./host.ts";
-import { concurrency, loginMs, newestSetup, problemsOf, type Survey, serverFor, survey, targetsIn } from "./survey.ts";
+import { configFile } from "./files.ts";
+import { applySetup, isEditedByHand, isInStep, type ProxyHost, removeHaproxy } from "./host.ts";
+import {
+  concurrency,
+  loginMs,
+  newestSetup,
+  type ProxyStatus,
+  problemsOf,
+  proxiesIn,
+  type Survey,
+  serverFor,
+  survey,
+  targetsIn,
+} from "./survey.ts";
 
 /** The context for keeping HAProxy on the machines of a group. */
 export type HaproxyContext = Pick<ClusterContext, "deps" | "fleet" | "journal" | "sessions" | "spec">;
@@ -29,6 +41,11 @@ export class Haproxy implements BalancerDriver {
   async isUnknown(scope: ResourceScope, signal: AbortSignal): Promise<boolean> {
     const { hosts, silent } = await this.#look(scope, signal);
     return hosts.length === 0 && silent.length > 0;
+  }
+
+  /** The state of each of its machines. */
+  async statuses(scope: Pick<ResourceScope, "machines">, signal: AbortSignal): Promise<readonly ProxyStatus[]> {
+    return proxiesIn(await this.#look(scope, signal));
   }
 
   readonly check: BalancerDriver["check"] = async (scope, { spec }, signal) => {
@@ -100,7 +117,7 @@ export class Haproxy implements BalancerDriver {
     return machines.filter(({ group }) => group === this.#on);
   }
 
-  #look(scope: ResourceScope, signal: AbortSignal): Promise<Survey> {
+  #look(scope: Pick<ResourceScope, "machines">, signal: AbortSignal): Promise<Survey> {
     this.#survey ??= survey(this.#context, this.#proxies(scope), signal);
     return this.#survey;
   }
@@ -124,20 +141,33 @@ export class Haproxy implements BalancerDriver {
       (one) => one.publicAddress ?? one.privateAddress ?? [],
     );
     const { ports, proxyProtocol } = settings;
+    const risky = pending.filter((line) => line.endsWith(undoesEdit));
     const name = `HAProxy on ${this.#on}`;
-    return { id: `haproxy/${this.#on}`, name, addresses: [...new Set(addresses)], ports, proxyProtocol, pending };
+    return {
+      id: `haproxy/${this.#on}`,
+      name,
+      addresses: [...new Set(addresses)],
+      ports,
+      proxyProtocol,
+      pending,
+      ...(risky.length > 0 && { risky }),
+    };
   }
 
-  #pending(scope: ResourceScope, { hosts }: Survey, setup: Setup): readonly string[] {
+  #pending(scope: ResourceScope, found: Survey, setup: Setup): readonly string[] {
     const wanted = { ...setup, servers: this.#readdressed(scope, setup.servers) };
-    const behind = hosts.filter(({ reading }) => !isInStep(reading, wanted));
+    const skipped = scope.onlyFollows ? blockedIn(found) : [];
+    const behind = found.hosts.filter(
+      ({ machine, reading }) => !isInStep(reading, wanted) && !skipped.includes(machine.name),
+    );
     const lines = Map.groupBy(behind, ({ reading }) => {
       if (reading.text === undefined) return "set up";
       return reading.running === undefined ? "start" : "update";
     });
-    return [...lines].map(
-      ([verb, some]) => `${verb} HAProxy on ${compressNames(some.map(({ machine }) => machine.name))}`,
-    );
+    return [...lines].map(([verb, some]) => {
+      const more = some.some(({ reading }) => isEditedByHand(reading)) ? undoesEdit : "";
+      return `${verb} HAProxy on ${compressNames(some.map(({ machine }) => machine.name))}${more}`;
+    });
   }
 
   /** The servers at the addresses that their machines have now. A machine that is off may have none. */
@@ -163,7 +193,9 @@ export class Haproxy implements BalancerDriver {
       ? before.revision
       : Math.max(before.revision + 1, Math.floor(this.#context.deps.clock.now()));
     const setup = { ...changed, revision };
+    const skipped = settings ? [] : blockedIn(found);
     const results = await mapBounded(found.hosts, concurrency, async (host) => {
+      if (skipped.includes(host.machine.name)) return host;
       const isDue = (setsUp || host.reading.text !== undefined) && !isInStep(host.reading, setup);
       return isDue ? await this.#apply(host, setup, signal) : host;
     });
@@ -193,6 +225,13 @@ interface Change {
   readonly edit?: Edit;
   /** Whether machines without HAProxy get it. A drain does not wait for that. */
   readonly setsUp?: true;
+}
+
+const undoesEdit = `, which undoes an edit by hand of ${configFile}`;
+
+/** The machines where HAProxy cannot start. Like those that are off, they hold up neither a drain nor the DNS records. */
+function blockedIn(found: Survey): readonly string[] {
+  return proxiesIn(found).flatMap(({ name, state }) => (state === "blocked" ? name : []));
 }
 
 const noSettings: BalancerSettings = { ports: [], proxyProtocol: false };

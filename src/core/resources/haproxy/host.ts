@@ -31,6 +31,13 @@ export function isInStep(reading: Reading, setup: Setup): boolean {
   return isSaved && reading.running === digest && commandsFor(reading, setup).length === 0;
 }
 
+/** Whether the configuration is not what belt wrote. One that another version of belt rendered has another digest. */
+export function isEditedByHand(reading: Reading): boolean {
+  if (reading.text === undefined || !reading.setup) return reading.text !== undefined;
+  const { text, digest } = renderConfig(reading.setup, reading);
+  return withFormat(reading.text) !== text && reading.text.includes(digest);
+}
+
 /**
  * Makes a machine run a setup, in one round trip. Drains go through the admin socket; everything else takes a reload, which keeps
  * open connections. A configuration that HAProxy refuses never replaces the old one.
@@ -50,7 +57,9 @@ export async function applySetup(
   const script = [
     stageFunctions,
     reportFunction,
-    `runs() { ask "show info" | grep -qix 'description: ${digest}'; }`,
+    // A process that has loaded an edit by hand still tells belt's digest.
+    isEditedByHand(reading) ? `old=$(ask "show info" | grep '^Pid:')` : "old=",
+    `runs() { info=$(ask "show info"); echo "$info" | grep -qix 'description: ${digest}' && ! echo "$info" | grep -qx "\${old:-none}"; }`,
     `stage ${configFile} ${base64(text)} 644`,
     `refusal=$(haproxy -c -f ${configFile}.beltkit-new 2>&1) ||`,
     `  { rm -f ${configFile}.beltkit-new; echo "$refusal"; exit ${refused}; }`,

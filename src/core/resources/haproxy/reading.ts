@@ -25,6 +25,8 @@ export interface Reading {
   readonly connections: ReadonlyMap<string, number>;
   /** The TCP ports that others than belt's HAProxy listen on, with the program's name if it is known. */
   readonly listeners: ReadonlyMap<number, string>;
+  /** While belt's HAProxy does not run: the systemd services whose main process listens, by port. */
+  readonly units: ReadonlyMap<number, string>;
   /** Whether the host's service runs, or will run, a configuration of somebody else. */
   readonly isForeign: boolean;
   /** The packages whose programs it lacks. */
@@ -56,6 +58,12 @@ report() {
   fi
   ! { [ -e ${dropInFile} ] && [ -e ${stateScriptFile} ] && systemctl -q is-enabled haproxy.service; } || say boot yes
   answer=$(ask "show info; show stat -1 4 -1")
+  [ -n "$answer" ] || ss -Hltnp 2>/dev/null | while read -r _ _ _ at _ users; do
+    for pid in $(echo "$users" | grep -o 'pid=[0-9]*' | cut -d= -f2); do
+      unit=$(grep -som1 '[^/]*[.]service$' "/proc/$pid/cgroup") || continue
+      [ "$(systemctl show -p MainPID --value "$unit")" != "$pid" ] || say unit "\${at##*:} $unit"
+    done
+  done
   echo "$answer" | sed -n 's/^[Dd]escription: //p' | each running
   echo "$answer" | grep '^port-' | cut -d, -f1,2,18,19,37,38 | each server
   ss -Htn state established 2>/dev/null | awk '
@@ -89,6 +97,12 @@ export function parseReading(fields: Fields): Reading {
     servers: new Map(all("server").map(parseServer)),
     connections: new Map(counts.map(([peer = "", count]) => [peer, Number(count)])),
     listeners: new Map(listeners),
+    units: new Map(
+      all("unit").flatMap((line) => {
+        const [, port, unit] = /^(\d+) (\w[\w@.-]*)$/.exec(line) ?? [];
+        return unit ? [[Number(port), unit]] : [];
+      }),
+    ),
     isForeign: field(fields, "foreign") === "yes",
     missing: all("missing"),
     hasApt: field(fields, "apt") === "yes",

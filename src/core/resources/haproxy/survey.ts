@@ -5,9 +5,10 @@ import type { Machine } from "../../../providers/provider.ts";
 import type { BalancerSettings, Target } from "../../../providers/resources/balancer.ts";
 import type { ResourceProblem } from "../../../providers/resources/resource.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
+import { messageOf } from "../../../util/errors.ts";
 import type { ClusterContext } from "../../context.ts";
 import { requireKnownRecords, type Server, type Setup, sectionName, serverName } from "./config.ts";
-import type { ProxyHost } from "./host.ts";
+import { isEditedByHand, type ProxyHost } from "./host.ts";
 import { readHaproxy } from "./reading.ts";
 
 /** The machines of a balancer at one moment. */
@@ -53,6 +54,44 @@ export async function survey(
 /** The setup of the machine that has seen the latest change. */
 export function newestSetup({ hosts }: Survey): Setup | undefined {
   return hosts.flatMap(({ reading }) => reading.setup ?? []).toSorted((a, b) => b.revision - a.revision)[0];
+}
+
+/** A machine of a balancer that is HAProxy. */
+export interface ProxyStatus {
+  readonly name: string;
+  /** HAProxy is `running`, `stopped`, or `blocked` by a program that has its port. Or the machine is `off`, or `silent`. */
+  readonly state: "running" | "stopped" | "blocked" | "off" | "silent";
+  /** The ports on which it has a healthy target. */
+  readonly ports: readonly number[];
+  /** Why it is blocked or silent. */
+  readonly why?: string;
+  /** The systemd service that blocks it, if that is known. */
+  readonly unit?: string;
+  /** Set if its configuration was edited by hand. */
+  readonly isEdited?: true;
+}
+
+/** The state of each machine. */
+export function proxiesIn(found: Survey): readonly ProxyStatus[] {
+  const ports = (newestSetup(found)?.ports ?? []).map(({ port }) => port);
+  const answering = found.hosts.map(({ machine: { name }, reading }): ProxyStatus => {
+    if (reading.running !== undefined) {
+      const healthy = [...reading.servers].flatMap(([key, { status }]) => (status === "healthy" ? key : []));
+      const served = ports.filter((port) => healthy.some((key) => key.startsWith(`${sectionName(port)}/`)));
+      return { name, state: "running", ports: served, ...(isEditedByHand(reading) && { isEdited: true }) };
+    }
+    const taken = ports.find((port) => reading.listeners.has(port));
+    if (taken === undefined) return { name, state: "stopped", ports: [] };
+    const [program, unit] = [reading.listeners.get(taken) || "another program", reading.units.get(taken)];
+    return { name, state: "blocked", ports: [], why: `${program} listens on port ${taken}`, ...(unit && { unit }) };
+  });
+  const others = found.silent.map(
+    ({ machine: { name }, error }): ProxyStatus =>
+      error === undefined
+        ? { name, state: "off", ports: [] }
+        : { name, state: "silent", ports: [], why: messageOf(error) },
+  );
+  return [...answering, ...others];
 }
 
 /** The targets. One is `in` while any machine would send to it, and healthy once all that run find it so. */

@@ -43,10 +43,13 @@ zone "example.com" {
   zone: async (context, wish, signal) => {
     const { zone } = wish;
     const server = serverOf(context, options.parse(wish.options));
-    const query = (type: number, inner: AbortSignal): Promise<Outcome> =>
-      ask(context, server, { opcode: "query", question: { name: zone, type } }, inner);
-    const soa = await query(types.SOA, signal);
-    const exists = soa.isAuthoritative && soa.answers.some((one) => one.type === types.SOA && one.name === zone);
+    const query = (type: number, inner: AbortSignal, name = zone): Promise<Outcome> =>
+      ask(context, server, { opcode: "query", question: { name, type } }, inner);
+    const isZone = async (name: string, inner: AbortSignal): Promise<boolean> => {
+      const { isAuthoritative, answers } = await query(types.SOA, inner, name);
+      return isAuthoritative && answers.some((one) => one.type === types.SOA && one.name === name);
+    };
+    const exists = await isZone(zone, signal);
     // A query is refused alike for an unknown zone and for a client that may not ask. A transfer tells them apart.
     if (!exists && (await query(types.AXFR, signal)).rcode === "NOTAUTH") return undefined;
     return {
@@ -56,6 +59,7 @@ zone "example.com" {
         return setsIn(answers, zone);
       },
       change: (changes, inner) => update({ context, server, zone }, changes, inner),
+      hasChild: isZone,
     } satisfies Zone;
   },
 };
