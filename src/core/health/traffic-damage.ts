@@ -49,6 +49,11 @@ export class TrafficWatch {
     this.#context = context;
   }
 
+  /** Whether the file had other settings or groups than the balancer. */
+  get hasEdit(): boolean {
+    return this.#answered !== undefined;
+  }
+
   /** The edits of the balancer, as the plan has them. */
   get edits(): readonly string[] {
     return [...new Set([...this.#edits.values()].flat())];
@@ -81,7 +86,7 @@ export class TrafficWatch {
       const hosts = (was.proxies ?? []).filter(
         ({ name, state }) => state === "running" && isMeantToRun(name, comparison),
       );
-      const isChanged = (this.#answered && changes.has("balancer")) || hosts.some(({ name }) => changes.has(name));
+      const isChanged = (this.hasEdit && changes.has("balancer")) || hosts.some(({ name }) => changes.has(name));
       const message = is.kind === "missing" ? "the balancer is gone" : `the balancer cannot be asked: ${is.why}`;
       const finding = unknown("balancer.unknown", "balancer", message, belt("status"));
       return [

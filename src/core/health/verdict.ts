@@ -155,7 +155,7 @@ export class ChangeVerdict {
       const nowMs = deps.clock.elapsed();
       const ofServices = services.see(comparison, nowMs);
       const counts = ({ excuse, finding }: Damage): boolean =>
-        !excuse && (isStep || !this.#mentioned.has(finding.subject));
+        !excuse && (isStep || stage === "edit" || !this.#mentioned.has(finding.subject));
       const excused = new Set(ofServices.flatMap((one) => (counts(one) ? [] : one.finding.subject)));
       const ofTraffic: readonly TrafficDamage[] =
         (stage !== "drained" && (await this.#traffic?.see(comparison, excused, signal))) || [];
@@ -215,8 +215,9 @@ export class ChangeVerdict {
       this.#note(`the edit of the balancer was not checked: ${before.balancer.why}`);
     if (this.#isOutageAllowed) return void (await this.recovery({ before, stage: "edit", ms: graceMs }, signal));
     await this.#require({ before, stage: "edit" }, signal, async () => {
+      if (!traffic.hasEdit) return [];
       await restore(before);
-      return traffic.edits.length > 0 ? ["that edit (the cluster file still has it)"] : [];
+      return ["the edit of the balancer (the cluster file still has it)"];
     });
     for (const port of traffic.untested)
       this.#note(
