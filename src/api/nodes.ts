@@ -63,8 +63,12 @@ export interface Nodes {
   checkRollback(service: string, signal: AbortSignal): Promise<void>;
   /** The quorum guard's current verdict on a change to these machines. Changes nothing. */
   judge(names: readonly string[], change: JudgedChange, signal: AbortSignal): Promise<GuardReport>;
-  /** The services that would lack replicas without these machines. Changes nothing. */
-  shortages(names: readonly string[], signal: AbortSignal): Promise<readonly Shortage[]>;
+  /** The services that would lack replicas without these machines; `how` defaults to `drain.how`. Changes nothing. */
+  shortages(
+    names: readonly string[],
+    signal: AbortSignal,
+    how?: "evacuate" | "at-once" | "stop",
+  ): Promise<readonly Shortage[]>;
   /** The volumes and bind mounts with data that exists on one machine only. Every machine is asked. */
   localVolumes(signal: AbortSignal): Promise<LocalVolumes>;
   /** The node that commands talk to: the one selected with `belt active`, else the swarm's leader, else the first manager. */
@@ -147,10 +151,10 @@ export function nodesOn(context: ClusterContext, cache: ObservationCache): Nodes
         inTurn: change === "restart-engine",
       });
     },
-    shortages: async (names, signal) => {
+    shortages: async (names, signal, how) => {
       const { serviceShortages } = await import("../ops/drain/shortages.ts");
       const observed = await cache.observe(true, signal);
-      return await serviceShortages(context, { observed, targets: pickViews(names, observed.machines) }, signal);
+      return await serviceShortages(context, { observed, how, targets: pickViews(names, observed.machines) }, signal);
     },
     localVolumes: async (signal) => (await import("../core/data/local-volumes.ts")).localVolumes(context, signal),
     active: (signal) => activeNode(context, signal),

@@ -30,7 +30,15 @@ const schema = z.object({
       }),
     ),
     noSpare: z.boolean(),
-    only: z.array(z.object({ machine: z.string(), action: z.enum(changeActions).optional() })).optional(),
+    only: z
+      .array(
+        z.object({
+          machine: z.string(),
+          action: z.enum(changeActions).optional(),
+          inspected: z.literal(true).optional(),
+        }),
+      )
+      .optional(),
   }),
   digest: z.string(),
 });
@@ -97,7 +105,7 @@ export function readPlan({ file, text }: WrittenPlan, cluster: Cluster, now: Pla
   const isKnown = (change: SavedChange): boolean =>
     known.has(keyOf(change)) || known.has(JSON.stringify([change.action, change.machine, change.reason]));
   // Targets and records follow the machines, whose own changes are compared.
-  const more = now.changes.filter((change) => !change.resource?.follows && !isKnown(change));
+  const more = now.changes.filter((change) => !change.resource?.follows && !change.inspected && !isKnown(change));
   const [first] = more;
   if (!first) return planned.agreement;
   const others = more.length === 1 ? "" : `, and ${more.length - 1} more`;

@@ -3,7 +3,7 @@ import type { JudgedChange } from "../core/plan/guards.ts";
 import type { GuardReport } from "../core/plan/planned.ts";
 import type { Overrides } from "../core/run/overrides.ts";
 import type { EvacuationPlan } from "../ops/drain/evacuate.ts";
-import type { Move } from "../swarm/tasks/moves.ts";
+import type { Departure, Move } from "../swarm/tasks/moves.ts";
 import type { Announcement } from "./announcement.ts";
 import { count } from "./arguments/units.ts";
 import { selectNames } from "./arguments/values.ts";
@@ -28,8 +28,8 @@ export interface NamedWork {
   readonly guard?: JudgedChange;
   /** Asks any further questions once the machines are known, after it printed the announcement; `false` if the user does not agree. */
   agree?(cluster: Cluster, names: readonly string[], intro: Pick<Announcement, "print">): Promise<boolean>;
-  /** Whether tasks leave the machines: services that will be short of replicas are listed beforehand. */
-  readonly movesTasks?: boolean;
+  /** Whether tasks leave the machines, or how: services that will be short of replicas are listed beforehand. */
+  readonly movesTasks?: boolean | Departure;
   /** More lines to announce. */
   foresee?(cluster: Cluster, names: readonly string[]): Promise<readonly string[]>;
   run(cluster: Cluster, names: readonly string[], accepted: Accepted): Promise<Performed>;
@@ -47,7 +47,8 @@ export async function workOnNamed(context: CliContext, work: NamedWork): Promise
     wouldDo(context, `${work.would} ${machines}`);
     if (!context.globals.dryRun) intro.add(`${work.doing} ${machines}`);
     intro.add(...((await work.foresee?.(cluster, names)) ?? []));
-    if (work.movesTasks) intro.add(...(await shortageLines(context, cluster, { names, emit: intro.emit })));
+    const how = typeof work.movesTasks === "string" ? work.movesTasks : undefined;
+    if (work.movesTasks) intro.add(...(await shortageLines(context, cluster, { names, how, emit: intro.emit })));
     const agreed = work.agree === undefined || (await work.agree(cluster, names, intro));
     const accepted = agreed && (await settleGuard(context, cluster, names, work.guard, intro));
     return accepted ? await work.run(cluster, names, accepted) : exitCodes.declined;

@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { hostnameOf } from "../support/unlike.ts";
 import "../../src/core/resources/disks/fence.ts"; // virtual time does not wait for code that is being loaded
 import "../../src/core/resources/disks/provide.ts";
+import "../../src/core/resources/disks/mounts.ts";
 import "../../src/api/disks.ts";
 import { belt, fakeCluster } from "../cli/fakes.ts";
 import { accepting } from "../support/in-world.ts";
@@ -60,6 +61,29 @@ describe("up", () => {
     await expect(all.ann.up()).rejects.toThrow(/yml:10:\d+ groups.db.disks.data.size: .* cannot shrink/);
     expect(all.steps()).toEqual(["grow db1/data"]);
   });
+
+  it.for([{}, { only: [{ machine: "disks" }] }])(
+    "fails, and keeps it in the plan, until a file system has grown: %j",
+    async (options) => {
+      await using all = await open();
+      const planned = async () =>
+        (await all.ann.with((one) => one.plan({}, signal))).changes.map(({ reason }) => reason);
+      all.set("db1", { growsToGiB: 10 });
+      await all.ann.describe(`watch: {}\n${groups(20)}`);
+      expect(await planned()).toHaveLength(1);
+      for (const _ of ["with the disk", "alone"]) {
+        const { failures } = await all.ann.up(options);
+        expect(failures.map(({ error }) => error.message)).toEqual([
+          "the file system on /srv/data of db1 has not grown to 20 GiB",
+        ]);
+        expect(await planned()).toEqual(["grow the file system of the disk db1/data to 20 GiB"]);
+      }
+      all.destroy("node1");
+      expect((await all.ann.up({ only: [{ machine: "node1" }] })).failures).toEqual([]);
+      all.set("db1", { growsToGiB: 20 });
+      expect([(await all.ann.up()).failures, await planned()]).toEqual([[], []]);
+    },
+  );
 
   it("never takes a disk from another machine", async () => {
     await using all = await open();

@@ -133,7 +133,7 @@ describe("hosts that exist already", () => {
     for (const name of ["alpha", "beta"]) await on(name, unwatchCommands);
     expect([planned.code, planned.stdout], planned.stderr).toEqual([
       0,
-      expect.stringMatching(/^No changes: everything matches the file\.\n/),
+      expect.stringMatching(/^No changes: everything that was checked matches the file\.\n/),
     ]);
     expect([await changes("alpha"), await changes("beta")]).toEqual(watched);
     const asked = logs.flatMap(commandsIn).filter((command) => !command.includes("cat /var/log/commands"));

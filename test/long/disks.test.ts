@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { on, patiently, postgres, pushPostgres, startClient } from "../support/database.ts";
+import { must, on, patiently, postgres, pushPostgres, startClient } from "../support/database.ts";
 import { removeAtProvider } from "../support/remove-at-provider.ts";
 import { endingOf, openRig, type Rig } from "../support/rig.ts";
 
@@ -55,8 +55,6 @@ it("a disk is added to a machine, grows, and keeps its files through kills, rest
   expect(await read()).toBe("kept\n");
 
   await rig.describe(file("size: 2"));
-  expect(endingOf(await rig.up())).toBe("done");
-  // Some kernels grow only a file system that is not mounted.
   await run("systemctl stop docker.socket /srv/my-data");
   expect(await run("systemctl is-active docker || touch /srv/my-data/lost 2>&1 || :")).toMatch(
     /inactive.*not permitted/s,
@@ -84,6 +82,30 @@ it("a disk is added to a machine, grows, and keeps its files through kills, rest
   expect((await rig.belt("disk", "rm", "db1/data", "--yes")).code).toBe(0);
   expect(await run("systemctl is-active docker; ls /srv")).toBe("active\n");
   expect(await disksOf(rig)).toEqual([]);
+});
+
+it("a file system that could not grow fails up, and stays in the plan until the printed fix has run", async () => {
+  const file = (size: number) =>
+    `groups:\n  db: { role: manager, machines: db1, disks: { data: { mount: /srv/data, size: ${size} } } }\n`;
+  await using rig = await openWithDisks("disk-small", file(1));
+  await must(rig, "up --yes");
+  // Without this capability, no kernel grows a mounted file system.
+  await on(
+    rig,
+    "db1",
+    `echo kept >/srv/data/file
+printf '#!/bin/sh\\nexec setpriv --bounding-set -sys_resource /usr/sbin/resize2fs "$@"\\n' >/usr/local/sbin/resize2fs
+chmod +x /usr/local/sbin/resize2fs`,
+  );
+  await rig.describe(file(2));
+  await must(rig, "up --yes", 3);
+  expect(await must(rig, "plan --detailed-exit-code", 10)).toContain("grow the file system of the disk db1/data");
+  const said = await must(rig, "up --yes", 3);
+  console.log(said);
+  for (const line of /belt ssh .*/.exec(said)[0].split(" && ")) await must(rig, line);
+  expect(Number(await on(rig, "db1", "df -m --output=size /srv/data | tail -n 1"))).toBeGreaterThan(1900);
+  expect(await on(rig, "db1", "cat /srv/data/file")).toBe("kept\n");
+  await must(rig, "plan --detailed-exit-code");
 });
 
 it("PostgreSQL keeps every committed row when its machine is replaced, and when it is lost and healed", async () => {

@@ -4,7 +4,7 @@ import type { Change, GuardReport } from "../../core/plan/planned.ts";
 import type { ScalePlan } from "../../ops/apply/scale-plan.ts";
 import type { Emit } from "../../state/events.ts";
 import type { StepKind } from "../../state/journal/rollouts.ts";
-import type { Move, Shortage } from "../../swarm/tasks/moves.ts";
+import type { Departure, Move, Shortage } from "../../swarm/tasks/moves.ts";
 import { jobReason } from "../../swarm/tasks/moving.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { count, durationText } from "../arguments/units.ts";
@@ -94,11 +94,17 @@ export async function shortageLines(
   {
     names,
     emit,
+    how,
     copies = noCopies,
-  }: { readonly names: readonly string[]; readonly emit: Emit; readonly copies?: Copies },
+  }: {
+    readonly names: readonly string[];
+    readonly emit: Emit;
+    readonly copies?: Copies;
+    readonly how?: Departure | undefined;
+  },
 ): Promise<readonly string[]> {
   const lines = [
-    ...(await cluster.nodes.shortages(names, context.signal)).filter(copies.stays).map(shortageLine),
+    ...(await cluster.nodes.shortages(names, context.signal, how)).filter(copies.stays).map(shortageLine),
     ...copies.lines,
   ];
   if (!context.globals.json) return lines;

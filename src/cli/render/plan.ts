@@ -19,15 +19,18 @@ import { table } from "./table.ts";
  * A plan for people: one row for each kind of change with its machines, the counts, then the mismatches.
  *
  * @param width the characters of a line, if there is a limit.
+ * @param isInspected whether the plan has looked at every host.
  */
 export function planText(
   { changes, findings, blockers = [], prices, images = [], fallbacks = [], engine, swarm }: Omit<Plan, "disturbs">,
   width?: number,
+  isInspected = true,
 ): string {
   const line = isHealthy(swarm) ? undefined : healthLine(swarm);
   const unknown = swarm.kind !== "none" && swarm.kind !== "healthy" && swarm.kind !== "degraded";
   const isRefused = findings.some(isRefusal);
-  const matches = findings.some(({ name }) => name === "resources") ? " are planned" : ": everything matches the file";
+  const isOpen = findings.some(({ name, code }) => name === "resources" || code === "interrupted");
+  const matches = isOpen ? " are planned" : `: everything ${isInspected ? "" : "that was checked "}matches the file`;
   const nothing = unknown
     ? "Changes unknown: the swarm does not answer.\n"
     : isRefused
@@ -45,6 +48,9 @@ export function planText(
     images.length === 0 ? undefined : images.map(imageText).join(""),
     prices.length === 0 ? undefined : prices.map(priceText).join(""),
     fallbacks.length === 0 ? undefined : fallbacks.map(fallbackText).join(""),
+    isInspected || swarm.kind !== "healthy"
+      ? undefined
+      : "Edits by hand on the hosts were not checked. To find them: belt up --dry-run\n",
   ];
   return parts.filter((part) => part !== undefined).join("\n");
 }

@@ -11,14 +11,15 @@ import { readTextIfThere } from "../../util/fs/files.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { answerDeadlineMs, type ClusterContext } from "../context.ts";
 import { hasHostFirewall } from "../observe/host-firewall-providers.ts";
-import type { MachineView, Observed, SettingsPart } from "../observe/observed.ts";
+import { type MachineView, machinesIn, type Observed, type SettingsPart } from "../observe/observed.ts";
 import { surroundingsOf } from "../plan/bridge-pools.ts";
 import { settingsLabel } from "../plan/owned-labels.ts";
+import type { Change } from "../plan/planned.ts";
 import { awaitingFacts } from "./bootstrap-context.ts";
 import { configureEngine, reading as readingConfiguration } from "./engine/configure-engine.ts";
 import { type Fitness, fitnessByLabel, fitnessOf, misfitsOf } from "./engine/misfits.ts";
 import { peekHostFacts } from "./inspect/host-facts.ts";
-import { type HostReading, readingAhead } from "./read-ahead.ts";
+import { type HostReading, readingAhead, recording } from "./read-ahead.ts";
 import { bindsEarlyBy, fittedMtuIn } from "./settings.ts";
 import { settingsDrift } from "./settings-drift.ts";
 import { bootChanges } from "./steps/boot-order.ts";
@@ -36,6 +37,8 @@ type Inspecting = Parameters<typeof settingsDrift>[0] & Pick<ClusterContext, "jo
 export interface EngineDrift {
   /** The machines whose engine it would restart, by name. */
   readonly restarts: ReadonlyMap<string, SettingsPart>;
+  /** What it would change on the hosts without a restart. Empty unless all were inspected. */
+  readonly repairs: readonly Change[];
   /** The machines whose settings it would refuse, engines that do not fit their hosts, and what it would add for a reboot. */
   readonly problems: readonly Finding[];
   /** What was read from the machines that need no restart, by id: all that an unchanged bootstrap reads. Of thousands, only the first. */
@@ -61,7 +64,7 @@ export async function engineDrift(
     const hasEngine = role === "none" ? journal.state.met.has(name) : role !== "bare" && node !== undefined;
     return hasEngine && machine?.state.kind === "running" && machine.given?.taken !== false ? [{ view, machine }] : [];
   });
-  const none: EngineDrift = { restarts: new Map(), problems: [], readings: new Map() };
+  const none: EngineDrift = { restarts: new Map(), repairs: [], problems: [], readings: new Map() };
   if (kept.length === 0) return none;
   if ((await readTextIfThere(authorityFile(folder))) === undefined)
     return spec.engine.api === "off"
@@ -90,13 +93,19 @@ export async function engineDrift(
   if (due.length === 0) return { ...none, problems: misfits() };
   const { authority } = await context.keys();
   const [restarts, readings] = [new Map<string, SettingsPart>(), new Map<string, HostReading>()];
-  const results = await mapBounded(due, concurrency, async ({ machine }) => {
+  const { repairsOn } = all ? await import("./repairs.ts") : {};
+  const members = [...machinesIn(observed).values()];
+  const results = await mapBounded(due, concurrency, async ({ view, machine }) => {
     const hasFirewall = hasHostFirewall(machine, observed.walled ?? new Set());
     const { part, reading, ...found } = await driftOn(context, { machine, authority, hasFirewall }, signal);
     fitness.set(machine.name, found.fitness);
     hosts.set(machine.name, { machine, facts: reading.facts });
     if (part) restarts.set(machine.name, part);
     else if (readings.size < mostKeptConnections) readings.set(machine.id, reading);
+    return (
+      (await repairsOn?.(context, { ...found, role: view.role, members: hasFirewall ? members : undefined }, signal)) ??
+      []
+    );
   });
   signal.throwIfAborted();
   const problems = results.flatMap((result, index) => {
@@ -105,7 +114,8 @@ export async function engineDrift(
     // `up` reports any other error at its step.
     return result.reason.code === "engine.unfit" ? [problemOf(due[index]?.view.name ?? "", result.reason)] : [];
   });
-  return { restarts, problems: [...problems, ...misfits()], readings };
+  const repairs = results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
+  return { restarts, repairs, problems: [...problems, ...misfits()], readings };
 }
 
 type Inspected = Pick<InspectContext, "facts" | "machine">;
@@ -147,19 +157,25 @@ async function driftOn(
     hasFirewall,
   }: { readonly machine: Machine; readonly authority: Authority; readonly hasFirewall: boolean },
   signal: AbortSignal,
-): Promise<{ readonly part: SettingsPart | undefined; readonly reading: HostReading; readonly fitness: Fitness }> {
+) {
   const steps = [
     [certificates, "certificates"],
     [configureEngine, "engine"],
   ] as const;
   const along = [...(hasFirewall ? [firewall] : []), certificates];
-  const { host, answers, fitness } = await inspect(context, { machine, along }, signal);
-  const { facts } = host;
-  const looking = { ...host, authority, connection: readingAhead(host.connection, [], answers).connection };
+  const { host, answers: first, fitness } = await inspect(context, { machine, along }, signal);
+  const answers = new Map(first);
+  const looking = { ...host, authority, connection: readingAhead(host.connection, [], first).connection };
   const parts: SettingsPart[] = [];
-  for (const [step, part] of facts.engineActive ? steps : [])
-    if ((await step.look(looking, signal)).restarts) parts.push(part);
-  return { part: parts[0], reading: { facts: looking.facts, answers }, fitness };
+  const ofEngine = host.facts.engineActive ? [] : ["start the engine"];
+  for (const [step, part] of host.facts.engineActive ? steps : []) {
+    const { restarts, changes } = await step.look(looking, signal);
+    if (restarts) parts.push(part);
+    else ofEngine.push(...changes);
+  }
+  // What further steps read is kept too, so that an `up` without changes does not ask twice.
+  const further = { ...looking, connection: recording(looking.connection, answers) };
+  return { part: parts[0], reading: { facts: looking.facts, answers }, fitness, host: further, ofEngine };
 }
 
 /** Reads a host's facts and its engine's configuration, and in the same round trip what some more steps will read. */

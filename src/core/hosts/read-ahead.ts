@@ -43,13 +43,14 @@ export function readingAhead(
   let isFirst = true;
   const exec: Connection["exec"] = async (argv, options) => {
     const { stdin } = options;
-    if (typeof stdin !== "string" || argv.join(" ") !== "sh -s --") return await connection.exec(argv, options);
-    const answer = known.get(stdin);
+    if (typeof stdin !== "string") return await connection.exec(argv, options);
+    const key = keyOf(argv, stdin);
+    const answer = known.get(key);
     if (answer) {
-      known.delete(stdin);
+      known.delete(key);
       return answer;
     }
-    if (!isFirst) return await connection.exec(argv, options);
+    if (!isFirst || key !== stdin) return await connection.exec(argv, options);
     isFirst = false;
     const more = sources.filter((source) => source !== stdin);
     if (more.length === 0) return await connection.exec(argv, options);
@@ -64,6 +65,19 @@ export function readingAhead(
     return own;
   };
   return { connection: withExec(connection, exec), answers, forget: () => known.clear() };
+}
+
+/** A connection that adds each script's answer to `answers`. For scripts that only read. */
+export function recording(connection: Connection, answers: Map<string, ExecResult>): Connection {
+  return withExec(connection, async (argv, options) => {
+    const answer = await connection.exec(argv, options);
+    if (typeof options.stdin === "string") answers.set(keyOf(argv, options.stdin), answer);
+    return answer;
+  });
+}
+
+function keyOf(argv: readonly string[], source: string): string {
+  return argv.join(" ") === "sh -s --" ? source : JSON.stringify([argv, source]);
 }
 
 /**

@@ -12,6 +12,7 @@ export interface HostAtWork
   extends Pick<
     BootstrapOptions,
     | "isNew"
+    | "announces"
     | "isNode"
     | "canRecover"
     | "swarmAddresses"

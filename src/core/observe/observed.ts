@@ -1,5 +1,6 @@
 import type { Role } from "../../config/types.ts";
 import type { Machine, Problem } from "../../providers/provider.ts";
+import type { DiskSpec } from "../../providers/provider-spec.ts";
 import type { ResourceProblem, ResourceRisk } from "../../providers/resources/resource.ts";
 import type { SwarmNode, SwarmSettings } from "../../swarm/engine.ts";
 import type { MachineName, NodeId } from "../../util/names.ts";
@@ -56,6 +57,8 @@ export interface Observed {
   readonly shared?: readonly SharedChange[];
   /** Why resources cannot be made as the file has them; absent if not checked. */
   readonly resourceProblems?: readonly ResourceProblem[];
+  /** What running machines say of their data disks; absent if not checked. */
+  readonly mounts?: readonly DiskMount[];
   /** Why resources that the file no longer asks for could not be seen, one sentence each; absent if not checked. */
   readonly unseenResources?: readonly string[];
   /** The problems that providers reported; absent if not checked. */
@@ -153,3 +156,13 @@ export type SettingsPart =
   | "firewall"
   | "host"
   | "registries";
+
+/** A data disk as its machine sees it. */
+export interface DiskMount {
+  readonly machine: string;
+  readonly wish: DiskSpec;
+  /** `small` if its file system is smaller than the cluster file says; `unknown` if the machine did not answer. */
+  readonly state: "ready" | "small" | "unmounted" | "unknown";
+  /** Why it must not be mounted there. */
+  readonly obstacle?: string;
+}

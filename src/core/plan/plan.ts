@@ -46,6 +46,11 @@ export function plan(spec: ClusterSpec, observed: Observed): readonly Change[] {
     ...staleNodesIn(spec, observed).flatMap((node) => staleNodeRemoval(node, observed)),
     ...observed.machines.filter(({ name, machine }) => machine && !named.has(name)).flatMap((view) => removal(view)),
   ];
+  return inOrder(changes);
+}
+
+/** Changes in the order in which `up` makes them, each with its subject. */
+export function inOrder(changes: readonly Change[]): readonly Change[] {
   return changes
     .map((change) => ({ change: { ...change, subject: subjectOf(change) }, rank: rankOf(change) }))
     .sort((left, right) => left.rank - right.rank)

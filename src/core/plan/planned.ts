@@ -77,6 +77,8 @@ export interface Change {
   readonly adopts?: true;
   /** Whether `destroy` releases a host that keeps running; absent for everything else. */
   readonly releases?: true;
+  /** Set if only an inspection of the host finds it, as after an edit by hand. A saved plan need not have it. */
+  readonly inspected?: true;
 }
 
 /**
@@ -88,6 +90,8 @@ export interface ChangeSelector {
   readonly machine: string;
   /** Absent for all changes of the machine. */
   readonly action?: ChangeAction | undefined;
+  /** As in {@link Change}. Selects all changes of the machine in place. */
+  readonly inspected?: true | undefined;
 }
 
 /** A refusal that `up` would make before it changes anything: the error that it would throw. */

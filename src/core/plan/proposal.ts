@@ -36,6 +36,7 @@ export function propose(spec: ClusterSpec, observed: Observed, { only, onlyAdds 
   if (!only) return whole;
   const selected = new Set(only.flatMap((selector) => select(spec, whole, selector)));
   const inPlace = new Set([...selected].filter(({ action }) => stageOf(action) === 1).map(({ machine }) => machine));
+  for (const { machine, inspected } of only) if (inspected) inPlace.add(machine);
   return partOf(spec, whole, (change) => selected.has(change), inPlace);
 }
 
@@ -70,7 +71,7 @@ function select(spec: ClusterSpec, { changes, observed }: Proposal, selector: Ch
     throw new BeltError("usage.no-such-machine", `no such machine: ${name}`, {
       hint: "Select a change of the current plan.",
     });
-  if (action !== undefined && own.every((change) => change.action !== action)) return [];
+  if (action !== undefined && !selector.inspected && own.every((change) => change.action !== action)) return [];
   const some = own.filter((change) => action === undefined || stageOf(change.action) <= stageOf(action));
   const isNew = some.some((change) => change.action === "create" || change.action === "replace");
   const provider = isNew ? spec.machines.find((machine) => machine.name === name)?.provider : undefined;

@@ -192,7 +192,11 @@ async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Pro
     await mountDisks(shared, session, signal);
     const canRecover = task.node?.role === "manager" && wasInSwarm(context, machine);
     const facts = task.bootstrap
-      ? await bootstrap(shared, { session, isNew, role: task.node?.role, canRecover, before: reading }, signal)
+      ? await bootstrap(
+          shared,
+          { session, isNew, existed: task.existed, role: task.node?.role, canRecover, before: reading },
+          signal,
+        )
       : await shared.firewalls.keepOnly(session, signal);
     shared.restarts.passed(task.name);
     const { node, existed } = task;
@@ -271,12 +275,13 @@ async function reachBooting(
 
 interface BootstrapTarget extends Pick<HostAtWork, "session" | "before" | "canRecover"> {
   readonly isNew: boolean;
+  readonly existed: boolean;
   readonly role: Role | undefined;
 }
 
 async function bootstrap(
   { context, results, firewalls, restarts, copies, networks, engineChoice, rotatesLogs }: Shared,
-  { session, isNew, role, canRecover, before }: BootstrapTarget,
+  { session, isNew, existed, role, canRecover, before }: BootstrapTarget,
   signal: AbortSignal,
 ): Promise<HostFacts> {
   const { machine } = session;
@@ -287,6 +292,7 @@ async function bootstrap(
     session,
     operation: "bootstrap",
     isNew,
+    announces: existed && !isNew,
     before,
     isNode: role !== undefined,
     canRecover,

@@ -28,6 +28,7 @@ import { closedWindow } from "../rollout/order.ts";
 import { closeRollout } from "../rollout/runner.ts";
 import { upgradeIn } from "../rollout/upgrade.ts";
 import { bringUpAll, type Work } from "./bring-up-all.ts";
+import { requireGrown } from "./file-systems.ts";
 import { replaceRolling } from "./replace.ts";
 import { dueIn, keepDisks, keepResources } from "./resources.ts";
 
@@ -74,6 +75,7 @@ const steps: readonly ((run: Run, signal: AbortSignal) => Promise<void>)[] = [
   keepResourcesAgain,
   rebalance,
   finish,
+  requireGrown,
 ];
 
 /**

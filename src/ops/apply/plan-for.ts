@@ -14,8 +14,8 @@ import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { clusterEngineOf } from "../../core/plan/engine-choice.ts";
 import { findingsOf } from "../../core/plan/findings.ts";
 import { riskOfChange } from "../../core/plan/manager-risks.ts";
-import { missing } from "../../core/plan/plan.ts";
-import type { Blocker, Plan } from "../../core/plan/planned.ts";
+import { inOrder, missing } from "../../core/plan/plan.ts";
+import type { Blocker, Change, Plan } from "../../core/plan/planned.ts";
 import { disruptionsIn, namesWith, type Proposal, propose, type Selection } from "../../core/plan/proposal.ts";
 import { swarmHealth } from "../../core/plan/swarm-health.ts";
 import type { Approval } from "../../core/run/approval.ts";
@@ -27,8 +27,9 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
 import { overlayWarnings } from "../membership/engine-guard.ts";
 import { changedKeys } from "./changed-keys.ts";
+import { driftWithFileSystems } from "./file-systems.ts";
 import { blockersOf } from "./preflight.ts";
-import { resourceDrift } from "./resources.ts";
+import { leftoversAhead, shortagesAhead } from "./services-ahead.ts";
 
 interface Planning extends Selection {
   /** Whether the providers' checks have just run. */
@@ -52,9 +53,9 @@ export async function planFor(
   await Promise.allSettled([observing, checking]);
   const [seen, requirements] = [await observing, await checking];
   const absent = missing(spec, seen);
-  const [resources, prices, labelled, engines, ofNew, images, hosts, alike, faults] = await Promise.all([
+  const [resources, prices, labelled, engines, ofNew, images, hosts, alike, faults, leftovers] = await Promise.all([
     // A network and its like come with the first machine.
-    resourceDrift(context, seen, { withCommon: machinesIn(seen).size + absent.length > 0 }, signal),
+    driftWithFileSystems(context, seen, { withCommon: machinesIn(seen).size + absent.length > 0 }, signal),
     priceOf(context, machinesIn(seen), signal),
     settingsDrift(context, seen),
     engineDrift(context, seen, inspect, signal),
@@ -63,6 +64,7 @@ export async function planFor(
     probeNew(context, { machines: [...(checked ? [] : absent), ...unadopted(spec, seen)], nodes: seen.nodes }, signal),
     namesakes(context, signal),
     diagnose(context, seen, [], signal),
+    leftoversAhead(context, seen, inspect, signal),
   ]);
   const fallbacks = await fallbacksFor(context, absent, prices, signal);
   const advice = [...ofNew, ...fallbackAdvice(context)];
@@ -79,13 +81,16 @@ export async function planFor(
   const proposal = propose(spec, observed, { only });
   // A key file that cannot be read is a fault of the cluster file, and fails the plan too.
   if (namesWith(proposal.changes, "create", "replace").size > 0) await context.operatorsKeys();
-  const [blockers, { engine, warnings }] = await Promise.all([
+  const [blockers, { engine, warnings }, ahead] = await Promise.all([
     blockersOf({ ...proposal, context, approval, namesakes: alike }, signal),
     planEngines(context, observed, signal),
+    shortagesAhead(context, { ...proposal, copyVolumes: approval.copyVolumes }, signal),
   ]);
   const refusals = blockers.flatMap((blocker) => asRequirement(spec, blocker));
   const others = [
     ...alike,
+    ...ahead.findings,
+    ...leftovers,
     ...resources.unseenResources.map((what) => warning("resources.unknown", "resources", what)),
     ...resources.resourceWarnings.map((what) => warning("resources.caveat", "resources", what)),
     ...(await unpriced(context, proposal, signal)),
@@ -97,7 +102,7 @@ export async function planFor(
     ...(await supersedes(context, seen, signal)),
   ];
   const plan = {
-    changes: proposal.changes,
+    changes: inOrder([...ahead.changes, ...repairsBeyond(proposal, engines.repairs)]),
     ...(only && { only }),
     ...(blockers.length > 0 && { blockers }),
     ...(engine && { engine }),
@@ -114,6 +119,13 @@ export async function planFor(
     disturbs: disruptionsIn(spec, proposal),
   };
   return { plan, readings: engines.readings };
+}
+
+/** The repairs of the selected hosts that no change of the file stands for already. */
+function repairsBeyond({ changes, machines }: Proposal, repairs: readonly Change[]): readonly Change[] {
+  const keyOf = ({ action, machine }: Change): string => `${action} ${machine}`;
+  const [selected, known] = [new Set(machines.map(({ name }) => name)), new Set(changes.map(keyOf))];
+  return repairs.filter((repair) => selected.has(repair.machine) && !known.has(keyOf(repair)));
 }
 
 /** The diagnosis says why a machine is an orphan, so one finding has its kind and the fault's words. */

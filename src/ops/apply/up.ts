@@ -25,8 +25,8 @@ import { learnSwarm } from "../membership/swarm-settings.ts";
 import { wayBackAfter } from "../rollout/history.ts";
 import { diagnoseFailures } from "./diagnose-failures.ts";
 import { execute } from "./execute.ts";
+import { driftWithFileSystems } from "./file-systems.ts";
 import { enforcePreflight } from "./preflight.ts";
-import { resourceDrift } from "./resources.ts";
 
 /** The reads of a plan that was just shown. A run without changes reuses them; a run with changes observes again. */
 export interface RecentReads {
@@ -156,7 +156,7 @@ async function observeAndPlan(
   const observed: Observed = {
     ...seen,
     settings: withRestarts(await settingsDrift(context, seen), approved),
-    ...(hasResources ? await resourceDrift(context, seen, { withCommon }, signal) : { shared: [] }),
+    ...(hasResources ? await driftWithFileSystems(context, seen, { withCommon }, signal) : { shared: [] }),
     // The providers' requirements were already checked and shown with the approved plan.
     ...(approval.actions && { requirements: [] }),
   };

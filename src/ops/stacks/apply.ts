@@ -41,6 +41,7 @@ import { keepingStack } from "./lease.ts";
 import { stagesOf } from "./migrations.ts";
 import { loginHash, type StackPlan } from "./plan.ts";
 import { push } from "./push.ts";
+import { brokenAmong, replacedBy } from "./releases.ts";
 import { removedHaveStopped, removeObject, removeUnneeded, unneededIn } from "./remove.ts";
 import { isUnstarted, runMigration } from "./run-migration.ts";
 import { sampler } from "./sample.ts";
@@ -121,6 +122,8 @@ export async function applyStack(context: LiveCluster, request: Applying, signal
     emit(context, { event: "note", message });
     applying.onWarning?.(message);
   }
+  if (applying.restores !== undefined && plan.removes.length > 0)
+    emit(context, { event: "note", message: `this rollback removes ${plan.removes.join(", ")}` });
   const hasPushed = await push(context, applying, signal);
   const on = `stack ${live.name}`;
   if (!hasWork && isRecorded) await wait({ writes, before });
@@ -146,6 +149,7 @@ export async function applyStack(context: LiveCluster, request: Applying, signal
       if (plan.removes.length > 0) after = await read();
       await mark({
         state: "good",
+        broken: unselected && brokenAmong(keeps, verdicts),
         stored: { ...after.revisions[0]?.stored, ...alteredSpecDigests(context, after, plan) },
       });
       await removeUnneeded(managers, after, signal);
@@ -298,16 +302,13 @@ function writesOf({ writes, desired, live }: StackPlan, verdicts: ReadonlyMap<st
 
 /** Whether a plan needs a new revision, and one before it for the services as they were `found`. Pure. */
 function revisionsToStore(
-  { live, content, desired, keeps }: StackPlan,
+  plan: StackPlan,
   verdicts: ReadonlyMap<string, Verdict>,
 ): { readonly isNew: boolean; readonly found: Content; readonly storesFound: boolean } {
+  const { live, content, desired, keeps } = plan;
   const [newest] = live.revisions;
   // Changes made with plain docker are stored as a revision first, so that a rollback returns to them.
-  const found = {
-    salt: content.salt,
-    networks: [],
-    services: [...live.services.values()].map(({ asDeployed }) => asDeployed),
-  };
+  const found = replacedBy(plan);
   // Services that were not selected stay as they are, also in the rollback of this deploy.
   const judged = [...verdicts].filter(([name]) => !(desired.unselected && keeps.includes(name)));
   const isKnownGood = !newest || (isGood(newest) && judged.every(([, verdict]) => isSettled(verdict)));
@@ -358,7 +359,7 @@ async function beginRevision(
     return newest.number;
   }
   let number = newest?.number ?? 0;
-  const add = async (data: Buffer, rest: Pick<Revision, "state" | "by" | "restores">): Promise<void> => {
+  const add = async (data: Buffer, rest: Pick<Revision, "state" | "by" | "restores" | "broken">): Promise<void> => {
     number += 1;
     const revision = { number, at: new Date(clock.now()).toISOString(), ...rest };
     await despiteConflicts(() => addRevision(managers.configs, { stack, data, revision }, signal));
@@ -367,7 +368,11 @@ async function beginRevision(
   const data = packed(content, imageChanges(before.services, content.services));
   if (storesFound) {
     const byHand = live.content && imageChanges(live.content.services, found.services);
-    await add(packed(found, byHand), { state: "good", by: "" });
+    await add(packed(found, byHand), {
+      state: "good",
+      by: "",
+      broken: brokenAmong(found.services.map(nameOf), verdicts),
+    });
   }
   await add(data, { state: "unfinished", by: `${username} on ${hostname}`, restores });
   return number;

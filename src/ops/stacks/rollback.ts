@@ -2,9 +2,10 @@ import { emit, type LiveCluster } from "../../core/context.ts";
 import type { Outcome } from "../../state/result.ts";
 import { type LiveStack, withConfigs } from "../../swarm/stacks/live.ts";
 import { type Content, contentOf, type Revision } from "../../swarm/stacks/revisions.ts";
-import { imageOf, isMigration, nameOf, withValue } from "../../swarm/stacks/spec.ts";
+import { imageOf, isMigration, modeOf, nameOf, withValue } from "../../swarm/stacks/spec.ts";
 import { unpinnedSpec } from "../../swarm/tasks/data-spec.ts";
 import { BeltError } from "../../util/errors.ts";
+import { belt } from "../../util/finding.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { registryAuthFor } from "../images/login.ts";
 import { type Applying, applyStack, isSame } from "./apply.ts";
@@ -12,6 +13,7 @@ import type { Comparing } from "./compare/compare.ts";
 import { isSettled } from "./converge.ts";
 import { type Consent, diffWithWarnings, findStack } from "./deploy.ts";
 import { diffOf, planStack } from "./plan.ts";
+import { downIn, originOf } from "./releases.ts";
 import type { Sample } from "./sample.ts";
 import type { ServiceChange, StackDiff, StackOptions } from "./types.ts";
 
@@ -66,7 +68,17 @@ async function prepare(
   const desired = { salt, services, networks, logins, stored: [], pushes: [], credentials: [] };
   const mayRemove = (service: string): boolean =>
     migrations.has(service) ? isAbandoned(service, before) : added.has(service);
-  const plan = planStack(live, desired, mayRemove, nodesOf);
+  const ofOtherMode = services
+    .filter((spec) => modeOf(live.services.get(nameOf(spec))?.spec ?? spec) !== modeOf(spec))
+    .map(nameOf);
+  // The plan's other refusals come first, so that nobody removes a service only to meet them.
+  const staying = new Map([...live.services].filter(([name]) => !ofOtherMode.includes(name)));
+  const plan = planStack({ ...live, services: staying }, desired, mayRemove, nodesOf);
+  if (ofOtherMode.length > 0) throw otherMode(target, ofOtherMode);
+  for (const one of to === undefined ? live.revisions.slice(1) : []) {
+    const down = one.number > target.number && one.state === "good" ? downIn(one, live) : [];
+    if (down.length > 0) emit(context, { event: "note", message: `skipping ${downText(one, down)}` });
+  }
   emit(context, {
     event: "note",
     message: `rolling back to revision ${target.number} from ${target.at.slice(0, 19)}Z`,
@@ -81,6 +93,22 @@ async function prepare(
   return { managers, disks, before, plan, restores: target.number };
 }
 
+/** The fix names the revision: without it, the next rollback would only undo the removal. */
+function otherMode({ stack, number }: Revision, names: readonly string[]): BeltError {
+  const fix = belt("docker service rm", ...names).and(belt("stack rollback", stack, "--to-revision", String(number)));
+  return new BeltError(
+    "usage.invalid",
+    `the swarm cannot change the mode of ${names.join(", ")} back to that of revision ${number}`,
+    {
+      hint: `A service is down from its removal until the rollback has recreated it. To go ahead: ${fix}`,
+    },
+  );
+}
+
+function downText({ number }: Revision, down: readonly string[]): string {
+  return `revision ${number}, in which ${down.join(", ")} did not run`;
+}
+
 /** Whether a migration has neither completed nor is at work. The swarm could still start it, under the release that it was not for. */
 function isAbandoned(name: string, { services, tasks, verdicts }: Sample): boolean {
   const own = tasks.get(services.find((one) => one.name === name)?.id ?? "") ?? [];
@@ -93,7 +121,7 @@ function otherWayBack(live: LiveStack, target: Revision): string | undefined {
   if (newest?.state !== "good") return undefined;
   const command = ({ number }: Revision): string => `belt stack rollback ${live.name} --to-revision ${number}`;
   if (newest === target) {
-    const earlier = releaseBefore(newest, live.revisions);
+    const earlier = releaseBefore(newest, live);
     return (
       earlier &&
       `this undoes the changes that were made by hand since the last deploy; to undo that deploy too: ${command(earlier)}`
@@ -101,7 +129,7 @@ function otherWayBack(live: LiveStack, target: Revision): string | undefined {
   }
   const { restores } = newest;
   if (restores !== undefined && target.number > restores) {
-    const further = live.revisions.find(({ state, number }) => state === "good" && number < restores);
+    const further = live.revisions.find((one) => one.number < restores && isRelease(one, live));
     return `this undoes the last rollback${further ? `; to go further back: ${command(further)}` : ""}`;
   }
   if (isSame(comparable(contentOf(newest)), comparable(asRunning(live)))) return undefined;
@@ -131,6 +159,11 @@ export function targetOf(live: LiveStack, to: number | undefined): Revision {
   const [newest] = revisions;
   const target = to === undefined ? previousRelease(live) : revisions.find(({ number }) => number === to);
   if (target) return target;
+  const flawed = to === undefined && revisions.slice(1).find((one) => one.state === "good" && !isRelease(one, live));
+  if (flawed)
+    throw new BeltError("usage.invalid", `${name} can only return to ${downText(flawed, downIn(flawed, live))}`, {
+      hint: `To do that anyway: ${belt("stack rollback", name, "--to-revision", String(flawed.number))}`,
+    });
   const lack = to === undefined ? "no earlier good revision" : `no revision ${to}`;
   throw new BeltError(
     "usage.invalid",
@@ -144,29 +177,32 @@ export function targetOf(live: LiveStack, to: number | undefined): Revision {
 }
 
 /** A change by hand is the last thing to undo. Scaling is none: autoscalers do it all the time. */
-function previousRelease({ revisions, services }: LiveStack): Revision | undefined {
+function previousRelease(live: LiveStack): Revision | undefined {
+  const { revisions, services } = live;
   const [newest] = revisions;
-  const good = revisions.filter(({ state }) => state === "good");
   if (!newest) return undefined;
   // A rollback that has failed or was interrupted is tried again: the last good revision is the one that it was to leave.
-  if (newest.state !== "good") return newest.restores === undefined ? good[0] : newest;
+  if (newest.state !== "good")
+    return newest.restores === undefined ? revisions.find((one) => isRelease(one, live)) : newest;
   const running = asRunning({ services });
   if (!isSame(unscaled(comparable(contentOf(newest))), unscaled(comparable(running)))) return newest;
-  return releaseBefore(newest, revisions) ?? good.find((one) => !isSame(contentOf(one), running));
+  return (
+    releaseBefore(newest, live) ?? revisions.find((one) => isRelease(one, live) && !isSame(contentOf(one), running))
+  );
 }
 
-function releaseBefore(newest: Revision, revisions: readonly Revision[]): Revision | undefined {
+function isRelease(revision: Revision, live: LiveStack): boolean {
+  return revision.state === "good" && downIn(revision, live).length === 0;
+}
+
+function releaseBefore(newest: Revision, live: LiveStack): Revision | undefined {
+  const { revisions } = live;
   // What was found running is the release before it, if it was only scaled.
   const scaled = originOf(newest, revisions).by === "" ? unscaled : (content: Specs) => content;
   // A rollback has left the migrations as they were, which does not make it another release than the one that it restored.
   const compared = (content: Specs): Specs => scaled(newest.restores === undefined ? content : unmigrated(content));
   const current = compared(contentOf(newest));
-  return revisions.find((one) => one.state === "good" && !isSame(compared(contentOf(one)), current));
-}
-
-function originOf(revision: Revision, all: readonly Revision[]): Revision {
-  const restored = all.find(({ number }) => number === revision.restores && number < revision.number);
-  return restored ? originOf(restored, all) : revision;
+  return revisions.find((one) => isRelease(one, live) && !isSame(compared(contentOf(one)), current));
 }
 
 /** Without what no rollback undoes: the migrations, and the pins of moved volumes. */

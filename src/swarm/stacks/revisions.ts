@@ -26,6 +26,8 @@ export interface Revision extends StackRevision {
   readonly config: SwarmConfig;
   /** By service, the digest of the spec that the engine made of ours, where it did not keep all settings. */
   readonly stored: Readonly<Record<string, string>>;
+  /** The services that it records as they were found, and that did not run then. */
+  readonly broken?: readonly string[] | undefined;
 }
 
 /** The label of a revision, with all of it but its content. */
@@ -55,6 +57,7 @@ const labelSchema = z.object({
   at: z.string(),
   restores: z.number().optional(),
   stored: z.record(z.string(), z.string()).default({}),
+  broken: z.array(z.string()).optional(),
 });
 
 /** The revisions among configs, the newest first. */
@@ -134,7 +137,11 @@ export function surplus(all: readonly Revision[], stack: string, newBytes: numbe
 /** Records how a revision's command has ended, or that it has begun again. */
 export async function markRevision(
   configs: EngineConfigs,
-  { stack, number, ...change }: Pick<Revision, "stack" | "number" | "state"> & Partial<Pick<Revision, "stored">>,
+  {
+    stack,
+    number,
+    ...change
+  }: Pick<Revision, "stack" | "number" | "state"> & Partial<Pick<Revision, "stored" | "broken">>,
   signal: AbortSignal,
 ): Promise<void> {
   await despiteConflicts(async () => {
@@ -143,7 +150,7 @@ export async function markRevision(
     );
     if (!now) return;
     requireKnownFormat(now.config, `revision ${number} of ${stack}`);
-    const text = JSON.stringify({ ...publicRevision(now), stored: now.stored, ...change });
+    const text = JSON.stringify({ ...publicRevision(now), stored: now.stored, broken: now.broken, ...change });
     await configs.setLabels(now.config, { ...now.config.labels, [revisionLabel]: text }, signal);
   });
 }

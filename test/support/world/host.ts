@@ -307,8 +307,13 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
     case "measure the Raft snapshot":
       return said(folder, title, { bytes: String(readWorld(folder).snapshotBytes ?? 0) });
     case "check the mount point /srv/data":
-    case "prepare the disk data":
     case "mount the disk data":
+      return said(
+        folder,
+        title,
+        Number(argv.at(-1)) / 2 ** 30 > (host.growsToGiB ?? Infinity) ? { small: "resize2fs failed" } : {},
+      );
+    case "prepare the disk data":
       return said(folder, title, {});
     case "stop the engine and unmount the disks":
       if (host.isDiskBusy) return { code: 1, stdout: "", stderr: "/srv/data is in use" };

@@ -13,6 +13,8 @@ export interface WorldMachine extends Host {
   readonly machine: Machine;
   /** Whether its data disk cannot be unmounted. */
   readonly isDiskBusy?: boolean;
+  /** The size beyond which the file system of its data disk does not grow. */
+  readonly growsToGiB?: number;
   /** Whether nobody gets through to it from where belt runs, until it is restarted. */
   readonly isSilent?: boolean;
   /** When its private address gets onto an interface, unless it is restarted before. */

@@ -67,8 +67,41 @@ describe("when node1 goes, a service", () => {
       ["mg1", "node1", "node2"],
       ["crowded: db keeps only 2 of 3 replicas: at most 1 may run per node"],
     ],
+    [
+      "that is global and fits nowhere else",
+      { isReplicated: false, isGlobal: true, constraints: ["node.labels.disk==ssd"] },
+      ["node1"],
+      ["stuck: db is global, and has no node left without node1"],
+    ],
+    ["that is global and runs elsewhere too", { isReplicated: false, isGlobal: true }, ["node1", "node2"], []],
+    [
+      "whose host port is taken elsewhere",
+      { desired: 3, hostPorts: ["80/tcp"] },
+      ["mg1", "node1", "node2"],
+      ["crowded: db keeps only 2 of 3 replicas: the remaining nodes lack a free port 80/tcp"],
+    ],
   ])("%s", (_, change, on, expected) => {
     expect(told(service(change), on)).toEqual(expected);
+  });
+
+  it.for([
+    [2, []],
+    [3, ["may keep", "may keep"]],
+    [5, ["keeps", "keeps"]],
+  ])("competes with another for 4 bytes of memory, and each reserves %i", ([memoryBytes, verbs]) => {
+    const services = ["a", "b"].map((id) => aService(id, { reserves: { nanoCpus: 0, memoryBytes } }));
+    const tasks = services.map(({ id }) => aTask(id, { nodeId: "n-node1" }));
+    const among = [aNode("node1"), aNode("node2", { resources: { nanoCpus: 1, memoryBytes: 4 } })];
+    expect(
+      shortagesOf({ services, tasks, nodes: among }, new Set(["n-node1"]), "evacuate").map(({ says }) => says),
+    ).toEqual(verbs.map((verb) => `${verb} only 0 of 1 replicas: the remaining nodes lack free memory`));
+  });
+
+  it("with data waits for a stopped node, and is evicted without it by a new label", () => {
+    const tasks = [aTask("s1", { nodeId: "n-node1", localVolumes: ["pg"] })];
+    const work = { services: [service({ constraints: ["node.labels.disk==hdd"] })], tasks, nodes };
+    expect(shortagesOf(work, new Set(["n-node1"]), "stop")[0].says).toContain("it keeps data there");
+    expect(shortagesOf(work, new Set(), "evacuate", new Set(["n-node1"]))[0].says).toContain("without its data");
   });
 
   it("goes nowhere where the others are drained, paused or down", () => {

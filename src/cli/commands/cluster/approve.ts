@@ -33,6 +33,21 @@ export async function approveName(context: CliContext, call: Call, name: string,
   return await confirm(context, { text: `Create a second cluster named ${name}?`, what, flag: "--allow-same-name" });
 }
 
+/** Shows the changes to what exists that no question is about. */
+export function showUnasked(context: CliContext, { changes }: Plan): void {
+  const whole = new Set(
+    changes.flatMap(({ action, machine }) => (action === "create" || action === "destroy" ? machine : [])),
+  );
+  const isNew = changes.some(({ action }) => action === "create");
+  const unasked = changes.filter(({ action, machine, resource, risk }) =>
+    resource
+      ? resource.id === undefined &&
+        !(isNew && risk === "none" && (resource.verb === "create" || resource.stage === "before"))
+      : !whole.has(machine) && action !== "restart-engine" && action !== "replace",
+  );
+  if (unasked.length > 0) say(context, changesText(unasked, context.io.columns).trimEnd());
+}
+
 /** Shows the changes that destroy machines or delete resources, and asks. It also asks if no manager may fail afterwards. */
 export async function approveRemovals(context: CliContext, { changes, disturbs }: Plan): Promise<boolean> {
   const going = changes.filter(({ action }) => action === "destroy" || action === "replace");

@@ -53,7 +53,7 @@ export const plan: CliCommand = {
     if (context.globals.json) printJson(context, planJson(cluster.name, plan));
     else {
       const more = [...guardLines(plan.disturbs.guard), ...upTimeLines(cluster.state, plan.changes)];
-      printText(context, [planText(plan, context.io.columns), ...more].join("\n"));
+      printText(context, [planText(plan, context.io.columns, false), ...more].join("\n"));
     }
     if (isUnknown(plan)) return exitCodes.unhealthy;
     return call.flag("--detailed-exit-code") && hasChanges(plan) ? exitCodes.changes : exitCodes.done;

@@ -34,6 +34,7 @@ import {
   approveRestarts,
   approveRevision,
   refuseBlocked,
+  showUnasked,
 } from "./approve.ts";
 import { asPlanned, describeCluster, readPlanFile } from "./plan.ts";
 
@@ -145,6 +146,7 @@ async function followPlan(
   if (left.length > 0) say(context, findingsText(left, context.io.columns).trimEnd());
   const saved = file === undefined ? undefined : await readPlanFile(context, file, cluster, plan);
   refuseBlocked(plan);
+  showUnasked(context, plan);
   const isBehind = plan.findings.some(({ kind, name }) => kind === "warning" && name === "watch");
   const other = isBehind ? await cluster.watch.otherRevision(context.signal) : undefined;
   if (other && !(await approveRevision(context, other))) return exitCodes.declined;

@@ -94,9 +94,8 @@ function powerCommand({ action, doing, done, state, ...more }: PowerTexts): CliC
       await workOnNamed(context, {
         ranges: call.args,
         doing,
-        ...(context.globals.dryRun &&
-          action !== "start" &&
-          servicesAffected(context, action === "stop" || call.flag("--together"))),
+        ...(context.globals.dryRun && action === "restart" && servicesAffected(context, call.flag("--together"))),
+        ...(action === "stop" && { movesTasks: call.flag("--allow-data-loss") ? "at-once" : "stop" }),
         would: action === "restart" && call.flag("--engine") ? "restart Docker Engine on" : action,
         ...(action === "start" ? {} : { guard: action === "restart" ? restartKind(restarting(call)) : action }),
         run: async ({ machines }, names, accepted) => {

@@ -8,7 +8,7 @@ import type { CliContext } from "../../context.ts";
 import { wouldDo } from "../../dry-run.ts";
 import { emptying, workOnNamed } from "../../named-work.ts";
 import { printJson, say } from "../../output.ts";
-import { copyForecast } from "../../render/forecast.ts";
+import { copyForecast, shortageLine } from "../../render/forecast.ts";
 
 const defaultTimeout = "5m";
 
@@ -45,7 +45,15 @@ export const evacuate: CliCommand = {
       ranges: call.args,
       doing: "Evacuating",
       would: "evacuate",
-      ...emptying(context, undefined, (cluster, names) => copyForecast(context, call, cluster, { names })),
+      ...emptying(context, undefined, async (cluster, names) => {
+        const [{ lines, stays }, shortages] = await Promise.all([
+          copyForecast(context, call, cluster, { names }),
+          cluster.nodes.shortages(names, context.signal),
+        ]);
+        // The table of moves shows the gaps that pass.
+        const lasting = shortages.filter((one) => one.kind !== "away" && stays(one));
+        return { lines: [...lasting.map(shortageLine), ...lines], stays };
+      }),
       run: async (cluster, names) => {
         if (context.globals.dryRun) await showPlan(context, cluster, names);
         return {

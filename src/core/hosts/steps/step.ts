@@ -70,6 +70,8 @@ export interface StepContext extends InspectContext {
   readonly factsBefore?: HostFacts | undefined;
   /** Whether this is the first contact with the host: its limitations are reported then, and on each run until it has joined. */
   readonly isNew: boolean;
+  /** Whether each change is named in a note before it is made: no plan may have inspected this host. */
+  readonly announces?: boolean | undefined;
   /** Absent if the machine picks its engine version independently of the cluster. */
   readonly engineChoice?: EngineChoice | undefined;
   readonly random: () => number;
@@ -124,7 +126,9 @@ export interface Step {
 /** Builds a step whose `run` calls `look`, then the `act` that `look` returned, if any. */
 export function inspectingFirst(step: Omit<Step, "run">): Step {
   const run: Step["run"] = async (context, signal) => {
-    const { act, detail } = await inspecting(() => step.look(context, signal));
+    const { act, detail, changes, restarts } = await inspecting(() => step.look(context, signal));
+    // A restart needs approval, so a plan has shown it.
+    if (context.announces && changes.length > 0 && !restarts) context.note(`needs belt to ${changes.join("; ")}`);
     return act ? await act(context, signal) : { effect: "unchanged", detail };
   };
   return { ...step, run };

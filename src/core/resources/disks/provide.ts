@@ -12,12 +12,12 @@ import { optionsOf } from "../../desired.ts";
 import { installTools } from "../../hosts/packages/install-tools.ts";
 import { field, mustRunScript } from "../../hosts/steps/script.ts";
 import { machinesIn } from "../../observe/observed.ts";
-import { readingDeadlineMs } from "../../observe/query-swarm.ts";
 import { namesWith, type Proposal } from "../../plan/proposal.ts";
 import type { PhaseResult } from "../../run/results.ts";
 import type { Session } from "../../sessions.ts";
 import { notePlaces } from "../keep.ts";
 import { diskOf, disksAt } from "./find.ts";
+import { surveyMounts } from "./mounts.ts";
 import { formatScript, mountScript, surveyScript } from "./scripts.ts";
 
 /** How long a provider may take to free the disk of a machine that is gone. */
@@ -77,9 +77,7 @@ async function provide(context: LiveCluster, session: Session, wish: DiskSpec, s
     );
   const mounted = await mustRunScript(connection, mountScript(wish, disk.uuid, device), signal);
   if (mounted.has("small"))
-    note(
-      `the file system on ${mount} could not grow while it is mounted (${field(mounted, "small")}). To grow it with the engine stopped: belt ssh ${machine.name} sudo systemctl stop docker.socket ${mount}, then belt up`,
-    );
+    note(`the file system on ${mount} could not grow while it is mounted (${field(mounted, "small")})`);
   return isChanged || mounted.has("changed");
 }
 
@@ -113,18 +111,21 @@ export async function diskProblems(
   const wishes = context.spec.machines
     .filter(({ name }) => coming.has(name) || machines.some((one) => one.name === name))
     .flatMap((desired) => (desired.disks ?? []).map((wish) => ({ desired, wish })));
+  const mounts =
+    observed.mounts ??
+    (await surveyMounts(
+      context,
+      machines.flatMap(({ name }) => existing.get(name) ?? []),
+      signal,
+    ));
   const results = await mapBounded(wishes, 8, async ({ desired, wish }): Promise<readonly ResourceProblem[]> => {
     const key = ["groups", desired.group, "disks", wish.name];
     const machine = existing.get(desired.name);
     const away = coming.has(desired.name) && (await whyAway(context, { desired, machine }, wish, signal));
     if (away) return [{ key, ...away }];
-    if (machine?.state.kind !== "running" || !context.journal.state.met.has(machine.name)) return [];
     // A machine that does not answer now is checked by its pipeline.
-    const obstacle = await context.sessions
-      .connect(machine, readingDeadlineMs, signal)
-      .then(async (connection) => field(await mustRunScript(connection, surveyScript(wish), signal), "obstacle"))
-      .catch(() => signal.throwIfAborted());
-    return obstacle ? [{ key: [...key, "mount"], message: `on ${machine.name}, ${obstacle}`, hint: mountHint }] : [];
+    const { obstacle } = mounts.find((one) => one.machine === desired.name && one.wish.name === wish.name) ?? {};
+    return obstacle ? [{ key: [...key, "mount"], message: `on ${desired.name}, ${obstacle}`, hint: mountHint }] : [];
   });
   return results.flatMap((result) => {
     if (result.status === "rejected") throw result.reason;

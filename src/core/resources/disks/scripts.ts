@@ -10,6 +10,10 @@ const functions = `
 fail() { echo "$*" >&2; exit 1; }
 unit_of() { systemd-escape --path --suffix=mount "$1"; }
 mount_of() { sed -n 's/^RequiresMountsFor=//p' "${diskDropInPrefix}$1.conf" 2>/dev/null; }
+is_small() {
+  dumpe2fs -h "$device" 2>/dev/null |
+    awk -v all="$bytes" '/^Block count:/ { n = $3 } /^Block size:/ { size = $3 } END { exit !(n && all - n * size > 2 ^ 28) }'
+}
 obstacle() { # name, mount point
   former=$(mount_of "$1")
   if [ -n "$former" ] && [ "$former" != "$2" ]; then echo "the disk is mounted on $former, and cannot move while this machine exists"
@@ -20,12 +24,15 @@ obstacle() { # name, mount point
   fi
 }`;
 
-/** Reports an `obstacle` if the disk must not be mounted there, and what the host `lacks`. Changes nothing. */
-export function surveyScript({ name, mount }: DiskSpec): Script {
+/** Reports an `obstacle` if the disk must not be mounted there, whether it is `unmounted` or `small`, and what the host `lacks`. Changes nothing. */
+export function surveyScript({ name, mount, sizeGiB }: DiskSpec): Script {
   const text = `${functions}
 say obstacle "$(obstacle "$1" "$2")"
+mountpoint -q "$2" || say unmounted yes
+device=$(sed -n 's/^What=//p' "/etc/systemd/system/$(unit_of "$2")" 2>/dev/null) bytes=$3
+if is_small; then say small yes; fi
 command -v mkfs.ext4 >/dev/null || say lacks e2fsprogs`;
-  return { title: `check the mount point ${mount}`, text, args: [name, mount] };
+  return { title: `check the mount point ${mount}`, text, args: [name, mount, String(sizeGiB * 2 ** 30)] };
 }
 
 /**
@@ -80,10 +87,6 @@ keep() { # file, lines
   isStale=yes
 }
 is_ours() { [ "$(mountpoint -d "$mount")" = "$(mountpoint -x "$device")" ] || fail "another file system is mounted on $mount"; }
-is_small() {
-  dumpe2fs -h "$device" 2>/dev/null |
-    awk -v all="$bytes" '/^Block count:/ { n = $3 } /^Block size:/ { size = $3 } END { exit !(n && all - n * size > 2 ^ 28) }'
-}
 left=60
 while [ "$(blockdev --getsize64 "$device")" -lt "$bytes" ]; do
   [ $((left -= 1)) -ge 0 ] || fail "$device did not reach its new size within 60 s"
