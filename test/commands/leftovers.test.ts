@@ -80,6 +80,10 @@ describe("an evacuation that Ctrl-C ended in the middle", () => {
     await cutShort(world, "update service web", evacuate);
     activateByHand(world);
     expect(await leftovers(world)).toEqual({ nodes: [], services: ["web"], next: "belt up" });
+    for (const inspect of [false, true]) {
+      const { findings } = await world.with((cluster) => cluster.plan({ inspect }, signal));
+      expect(findings).toMatchObject([{ code: "interrupted", name: "web", byUp: true }]);
+    }
     expect(await world.up()).toMatchObject({ kind: "done" });
     expect(await leftovers(world)).toBeUndefined();
     expect(await world.up()).toMatchObject({ kind: "unchanged" });

@@ -2,6 +2,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import "../../src/core/hosts/repairs.ts"; // virtual time does not wait for code that is being loaded
+import { withExec } from "../../src/core/hosts/read-ahead.ts";
 import { JumpingClock } from "../support/jumping-clock.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 import { runInProcess } from "../support/world/in-process.ts";
@@ -84,6 +85,15 @@ it("up shows that it undoes an edit by hand, which plan does not claim to have c
 
 it("up without changes reads the files of each host once", async () => {
   const calls = [];
-  await belt("up", { watch: (moment, call) => moment === "after" && calls.push(call) });
+  const link =
+    (connect) =>
+    async (...where) => {
+      const connection = await connect(...where);
+      return withExec(connection, (argv, options) => {
+        calls.push(String(options.stdin));
+        return connection.exec(argv, options);
+      });
+    };
+  await belt("up", { link });
   expect(calls.filter((call) => call.includes("host.files"))).toHaveLength(2);
 });
