@@ -101,7 +101,6 @@ chmod +x /usr/local/sbin/resize2fs`,
   await must(rig, "up --yes", 3);
   expect(await must(rig, "plan --detailed-exit-code", 10)).toContain("grow the file system of the disk db1/data");
   const said = await must(rig, "up --yes", 3);
-  console.log(said);
   for (const line of /belt ssh .*/.exec(said)[0].split(" && ")) await must(rig, line);
   expect(Number(await on(rig, "db1", "df -m --output=size /srv/data | tail -n 1"))).toBeGreaterThan(1900);
   expect(await on(rig, "db1", "cat /srv/data/file")).toBe("kept\n");

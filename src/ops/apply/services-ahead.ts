@@ -66,7 +66,7 @@ export async function leftoversAhead(
   return (services ?? []).flatMap((service) => {
     const isBack = service.waitsFor?.every((name) => nodes.some((node) => node.hostname === name && isOpen(node)));
     if (!isBack && (service.note === "none" || isOwnerUpdating(service))) return [];
-    const what = "an unfinished command has left a temporary spec on the service; belt up restores its own";
+    const what = "the service still has the temporary spec of an unfinished command, and will get its own back";
     return [{ ...warning("interrupted", service.name, what, belt("up")), byUp: true }];
   });
 }

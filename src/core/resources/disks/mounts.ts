@@ -53,7 +53,10 @@ export function withMounts(drift: ResourceDrift, mounts: readonly DiskMount[]): 
 }
 
 /** The failure of a run that has left a file system too small. */
-export function notGrown(context: ClusterContext, { machine, wish: { mount, sizeGiB } }: DiskMount): BeltError {
+export function notGrown(
+  context: Pick<ClusterContext, "deps" | "source">,
+  { machine, wish: { mount, sizeGiB } }: DiskMount,
+): BeltError {
   const unmount = belt("ssh", machine, "sudo", "systemctl", "stop", "docker.socket", mount);
   return new BeltError("host.unfit", `the file system on ${mount} of ${machine} has not grown to ${sizeGiB} GiB`, {
     hint: `Grow it unmounted, which stops the engine and its tasks. A service that is not tied to ${machine} could start elsewhere without its data, so scale it to 0 first. Then: ${unmount} && ${upCommand(context)}`,
