@@ -221,6 +221,8 @@ describe("hosts around which nobody keeps a firewall", () => {
     expect(await table(worker)).toBe(before);
     expect(endingOf(await rig.up())).toBe("unchanged");
     await worker.script("nft flush chain inet beltkit arriving");
+    const { changes } = JSON.parse((await rig.belt("up", "--dry-run", "--json")).stdout);
+    expect(changes).toMatchObject([{ action: "firewall", machine: "node1", risk: "cuts-traffic" }]);
     const run = await rig.up();
     expect([endingOf(run), changedFirewalls(run)]).toEqual(["done", ["node1"]]);
     expect(await table(worker)).toBe(before);
