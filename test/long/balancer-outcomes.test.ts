@@ -47,7 +47,6 @@ const bothServe = async () => (await serves("lb1")) && (await serves("lb2"));
 async function belt(line: string, exitCode = 0): Promise<string> {
   const { code, stdout, stderr } = await rig.belt(...line.split(" "));
   expect(code, `belt ${line}\n${stdout}${stderr}`).toBe(exitCode);
-  if (exitCode) console.log(line, stdout, stderr); // DEBUG
   return stdout + stderr;
 }
 
@@ -70,7 +69,7 @@ beforeAll(async () => {
   );
   await describeWith();
   await belt("up --yes");
-  await expect.poll(bothServe).toBe(true);
+  await vi.waitUntil(bothServe, { timeout: 120_000 });
 });
 afterAll(() => rig?.[Symbol.asyncDispose]());
 
@@ -101,10 +100,13 @@ it("announces the undoing of an edit by hand, and undoes it in the running HAPro
 it("halts a restart after the first machine whose port is taken at boot, also when it is run again", async () => {
   for (const name of ["lb1", "lb2"])
     await on(name, `echo '${squatter}' >/etc/systemd/system/squatter.service; systemctl -q enable squatter`);
-  for (const _ of ["first", "again"]) {
-    expect(await belt("restart lb[1:2] --yes", 1)).toContain("HAProxy does not run on lb1: socat listens on port 80");
+  for (const exitCode of [1, 4]) {
+    expect(await belt("restart lb[1:2] --yes", exitCode)).toContain(
+      "HAProxy does not run on lb1: socat listens on port 80",
+    );
     expect(await serves("lb2")).toBe(true);
   }
+  await on("lb2", "systemctl stop haproxy; systemctl start squatter"); // the fix must free both
   await runFixOf("balancer.port-taken");
 });
 

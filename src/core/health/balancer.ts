@@ -134,7 +134,7 @@ export function balancerFindings(
   const lost = observed.machines
     .filter(({ group, machine }) => group === spec.balancer?.on && !machine)
     .map((view): ProxyStatus => ({ name: view.name, state: "off", ports: [] }));
-  const ofProxies = [...(status.proxies ?? []), ...lost].flatMap((proxy) => proxyFinding(proxy) ?? []);
+  const ofProxies = [...(status.proxies ?? []), ...lost].flatMap((proxy) => proxyFinding(proxy, status.proxies) ?? []);
   if (status.proxies?.every(({ state }) => state !== "running")) return ofProxies;
   const serving = status.targets.filter(({ state }) => state === "in");
   const { machines, service } = standingIn(spec, observed);

@@ -75,7 +75,7 @@ export function recordFindings({ records, balancer, observed: { machines } }: Pi
       if (view.node?.status === "down") return dead(`${view.name}, which is down`, `repair or remove ${view.name}`);
       const proxy = target.kind === "balancer" && found?.proxies?.find((one) => one.name === view.name);
       if (!proxy || (proxy.state !== "stopped" && proxy.state !== "blocked")) return [];
-      return dead(`${view.name}, where HAProxy does not run`, proxyFinding(proxy)?.fix);
+      return dead(`${view.name}, where HAProxy does not run`, proxyFinding(proxy, found?.proxies)?.fix);
     });
   });
 }

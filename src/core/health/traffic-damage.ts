@@ -225,7 +225,7 @@ function proxyDamage(both: Balancers): readonly TrafficDamage[] {
     if (old?.state !== "running" || !isMeantToRun(name, both)) return [];
     const isDisturbed = changes.hasDisturbed(name);
     const excuse = isDisturbed ? undefined : "its machine was not changed";
-    const finding = proxyFinding(proxy);
+    const finding = proxyFinding(proxy, is.proxies);
     if (finding)
       return { finding, state: state === "stopped" ? "failing" : "starting", excuse, isFinal: state === "blocked" };
     // A port that no other machine serves either is the port's damage.

@@ -192,10 +192,10 @@ export class Traffic {
       });
       // `up` refuses a taken port beforehand, unless it is about to give that port up.
       const back = this.#command === "up" ? [] : seen.machines.filter(({ name }) => required.includes(name));
-      const blocked = (await this.#proxies(seen, back, signal)).flatMap((proxy) => {
-        const found = proxy.state === "blocked" && required.includes(proxy.name) && proxyFinding(proxy);
+      const blocked = (await this.#proxies(seen, back, signal)).flatMap((proxy, _, all) => {
+        const found = proxy.state === "blocked" && required.includes(proxy.name) && proxyFinding(proxy, all);
         return found
-          ? [[proxy.name, new BeltError("guard.unhealthy", found.message, { hint: `Next: ${found.fix}` })] as const]
+          ? [[proxy.name, new BeltError("guard.unhealthy", found.message, { hint: `${found.fix}` })] as const]
           : [];
       });
       return new Map([...errors, ...blocked]);
@@ -337,7 +337,7 @@ export class Traffic {
     const message = `no HAProxy besides that on ${compressNames(now.going.map(({ name }) => name))} serves ${portsText(now.unserved)}`;
     const lost = now.staying.find(({ name }) => this.#takenProxies.has(name));
     if (!lost || force || this.#onlyWarns) return this.#note(`${message}: requests will fail until one does`);
-    const found = proxyFinding(lost);
+    const found = proxyFinding(lost, now.staying);
     throw new BeltError("guard.unhealthy", message, { hint: found ? findingLine(found) : "To see why: belt status" });
   }
 

@@ -220,7 +220,7 @@ export class Watcher implements AsyncDisposable {
     const isWell =
       !repair &&
       watched.every(({ state }) => state === "well") &&
-      this.#survey.conditions.every(({ name }) => name !== "services");
+      this.#survey.conditions.every(({ name, kind }) => name !== "services" || kind === "warning");
     const keeping = {
       observed,
       record,
