@@ -10,6 +10,7 @@ import { benchLaptop } from "./laptop.ts";
 import { benchLost } from "./lost.ts";
 import { benchMove } from "./move.ts";
 import { benchPush } from "./push.ts";
+import { benchRestart } from "./restart.ts";
 import { benchRotate } from "./rotate.ts";
 import { benchScale } from "./scale.ts";
 import { type Report, tableText } from "./support/report.ts";
@@ -29,6 +30,7 @@ const benchmarks: Readonly<Record<string, () => AsyncIterable<Report>>> = {
   far: benchFar,
   lost: benchLost,
   fanout: benchFanOut,
+  restart: benchRestart,
   rotate: benchRotate,
   exec: benchExec,
   forward: benchForward,

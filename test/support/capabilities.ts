@@ -48,5 +48,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   recovery: [
     "test/long/{autolock,cut-off,engine-state,expired,full-manager,paused-manager,recover,unlock-key}.test.ts",
   ],
-  rollout: ["test/long/{canary,engine-sources,faulty-engines,old-engine,rolls,undo,upgrade,upgrade-hosts}.test.ts"],
+  rollout: [
+    "test/long/{canary,engine-sources,faulty-engines,old-engine,rolls,undo,upgrade,upgrade-hosts,verdict}.test.ts",
+  ],
 };
