@@ -63,7 +63,7 @@ describe.each(rolls)("%s", (_, entry, run, next) => {
     const [canary = "", ...others] = changed();
     expect([canary.slice(0, 4), others]).toEqual(["node", []]);
     expect(stopped.failures.find(({ machine }) => machine === canary)?.error).toMatchObject({
-      message: `${canary} is back, but web runs 0 of 2 tasks`,
+      message: `${canary} is back, but web runs 0 of 2 tasks: its task is starting`,
       hint: "No further machine is changed until that is fixed. See why with `belt docker service ps web`.",
     });
     expect(stopped.next).toMatch(next);

@@ -132,7 +132,7 @@ test("belt restart stops at a machine after which a service lacks tasks, and nam
   });
   const { failures, next } = await restart(all, ["node1", "node2", "node3"]);
   expect(failures).toMatchObject([
-    { machine: "node1", error: { message: "node1 is back, but web runs 0 of 2 tasks" } },
+    { machine: "node1", error: { message: "node1 is back, but web runs 0 of 2 tasks: its task is starting" } },
   ]);
   expect(next).toBe("belt restart 'node[1:3]'");
   expect(turns(all)).toEqual(turnOf("node1"));

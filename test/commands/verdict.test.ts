@@ -133,6 +133,26 @@ it("puts back a label that a service needs", async () => {
   expect((await world.up()).kind).toBe("unchanged");
 });
 
+it("names the command that gives a service's only node its role back", async () => {
+  await using world = await open(undefined, {}, groupsOf("mg[1:2]", "node1"));
+  const change = (kind) => world.with((one) => one.nodes.change(["node1"], { ...accepting, change: { kind } }, signal));
+  expect((await errorOf(change("promote"))).hint).toBe("belt swarm demote node1");
+  expect((await change("demote")).kind).toBe("done");
+  await world.wait(10_000);
+  expect(await world.conditions()).toEqual([]);
+});
+
+it("says that a label has sent a service away from its data", async () => {
+  await using world = await open([
+    { on: "node1", service: "db", volumes: ["rows"], constraints: ["node.labels.old!=yes"] },
+  ]);
+  await world.with((one) =>
+    one.nodes.change(["node1"], { change: { kind: "label", set: { old: "yes" }, drop: [] } }, signal),
+  );
+  expect(world.notes()).toMatch(/db has moved to \w+, but its data has stayed on node1/);
+  expect(await world.conditions()).toMatchObject([{ code: "backup.volumes-unset", kind: "warning" }]);
+});
+
 it("a task that fits on no other node ends as announced", async () => {
   await using world = await open(undefined, {}, groupsOf("mg1", "node1"));
   expect((await world.evacuate()).kind).toBe("done");

@@ -45,7 +45,7 @@ it("a task that exits after a second on its new node fails evacuate and rm, whic
     expect(text).toMatch(/api runs 0 of 1 tasks: .*non-zero exit \(1\)/);
     expect(text).toContain("and that has mended it");
     expect([await availability(), await runsOn("node1")]).toEqual(["active", 1]);
-    expect(await belt(/Next: belt (.*)/.exec(text)[1])).toMatchObject({
+    expect(await belt(/next: belt (.*)/.exec(text)[1])).toMatchObject({
       code: 0,
       text: expect.stringContaining("mg1"),
     });

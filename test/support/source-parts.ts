@@ -58,6 +58,7 @@ export const partsBySource: Readonly<Record<string, readonly string[]>> = {
 
   "src/core/*": ["apply", "hosts", "kills"],
   "src/core/data/**": ["drain", "stacks", "volumes", "watch"],
+  "src/core/health/**": ["balancer", "doctor", "drain", "promises", "rollout"],
   "src/core/hosts/**": ["bootstrap", "hosts", "rollout"],
   "src/core/machines/**": ["apply", "clouds", "kills"],
   "src/core/{observe,plan,run}/**": ["apply", "kills", "membership", "promises", "scale"],

@@ -27,15 +27,12 @@ export interface Comparison {
   readonly isStep: boolean;
 }
 
-/** These change no running program. */
-const harmless: ReadonlySet<Operation> = new Set(["host-key", "grant", "revoke", "rotate"] as const);
-
 /** What a command has changed, from its intents in the journal. A subject is a machine, a resource's owner, or `service NAME`. */
 export class Changes {
   readonly #operations = new Map<string, Set<Operation>>();
 
   add({ operation, on }: Pick<OpenIntent, "on" | "operation">): void {
-    if (!harmless.has(operation)) this.#operations.set(on, (this.#operations.get(on) ?? new Set()).add(operation));
+    this.#operations.set(on, (this.#operations.get(on) ?? new Set()).add(operation));
   }
 
   get subjects(): readonly string[] {
@@ -46,6 +43,11 @@ export class Changes {
   has(subject: string, ...operations: readonly Operation[]): boolean {
     const done = this.#operations.get(subject);
     return done !== undefined && (operations.length === 0 || operations.some((one) => done.has(one)));
+  }
+
+  /** Whether the machine was removed, and not made again. */
+  hasRemoved(machine: string): boolean {
+    return this.has(machine, "remove") && !this.has(machine, "create");
   }
 
   /** Whether the machine itself was changed, and not only its node's entry in the swarm. */
@@ -93,4 +95,18 @@ export function nodeDamage(comparison: Comparison): readonly Damage[] {
     const finding = problem("swarm.unverified", [name], message, belt("status"));
     return [{ finding, state: "starting", excuse: isDisturbed ? undefined : "its machine was not changed" }];
   });
+}
+
+/** Whether it is more than a wait for proof. */
+export function isBroken({ state }: Damage): boolean {
+  return state !== "unproven";
+}
+
+/** How many damages a message names. */
+const mostNamed = 10;
+
+/** The messages of damages in one line. */
+export function damageText(damages: readonly Damage[]): string {
+  const more = damages.length > mostNamed ? [`and ${damages.length - mostNamed} more`] : [];
+  return [...damages.slice(0, mostNamed).map(({ finding }) => finding.message), ...more].join("; ");
 }

@@ -4,6 +4,7 @@ import { serviceNames } from "../../swarm/tasks/service-names.ts";
 import { belt, type Finding, warning } from "../../util/finding.ts";
 import { keptMounts } from "../data/holdings.ts";
 import { movedIn, type Placements } from "../data/homes.ts";
+import type { Comparison } from "./damage.ts";
 import type { Picture } from "./picture.ts";
 
 /** The services that Docker has started away from their data. Pure. */
@@ -33,4 +34,18 @@ export function dataFindings(
     ...moved,
     warning("backup.volumes-unset", "volumes", `belt does not back up the volumes of ${serviceNames(keepers)}`, fix),
   ];
+}
+
+/** The services with data whose task a node has evicted, and that started on another. The user may have copied the data there. Pure. */
+export function evictedFromData({ before, now }: Pick<Comparison, "before" | "now">): readonly string[] {
+  const names = new Map(now.observed.nodes?.map((node) => [node.id, machineNameOf(node)]));
+  return now.services.judged.flatMap(({ service, good, failures }) => {
+    if (!service.isReplicated || keptMounts(service).length === 0) return [];
+    const ran = before.services.tasks.get(service.id)?.filter(({ state }) => state === "running") ?? [];
+    const old = ran.find(({ id }) => failures.some((task) => task.id === id && task.state === "rejected"));
+    const next = good.find(({ slot, nodeId }) => slot === old?.slot && nodeId !== old.nodeId);
+    return old && next
+      ? `${service.name} has moved to ${names.get(next.nodeId)}, but its data has stayed on ${names.get(old.nodeId)}`
+      : [];
+  });
 }

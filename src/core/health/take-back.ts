@@ -4,6 +4,7 @@ import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
 import { forAll } from "../../util/async/concurrency.ts";
+import { belt, type Command } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import type { LiveCluster } from "../context.ts";
 import { managerNow } from "../observe/manager-client.ts";
@@ -48,4 +49,17 @@ function labelsAsBefore(before: SwarmNode, now: SwarmNode): SwarmNode["labels"] 
     ...Object.entries(now.labels).filter((entry) => !isRestored(entry)),
     ...Object.entries(before.labels).filter(isRestored),
   ]);
+}
+
+/** The command that gives nodes their former roles, if that is why tasks have no node. It must pass the quorum guard, so the user runs it. */
+export function roleFix({ before, now }: Comparison): Command | undefined {
+  const needsRole = now.services.judged.some(
+    ({ state, service }) => state === "unplaced" && service.constraints.some((one) => /^\s*node\.role/.test(one)),
+  );
+  const roles = new Map(now.observed.nodes?.map(({ id, role }) => [id, role]));
+  const changed = (before.observed.nodes ?? []).filter(({ id, role }) => (roles.get(id) ?? role) !== role);
+  const [first] = changed;
+  if (!needsRole || !first) return undefined;
+  const names = compressNames(changed.filter(({ role }) => role === first.role).map(machineNameOf));
+  return first.role === "manager" ? belt("swarm promote", names) : belt("swarm demote", names);
 }

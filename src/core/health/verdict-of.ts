@@ -1,7 +1,12 @@
 import type { Journal } from "../../state/journal/journal.ts";
+import type { Operation } from "../../state/journal/records.ts";
 import { once } from "../../util/async/concurrency.ts";
-import type { ClusterContext } from "../context.ts";
+import type { ClusterContext, LiveCluster } from "../context.ts";
+import type { PictureContext } from "./picture.ts";
 import type { ChangeVerdict } from "./verdict.ts";
+
+/** These change no running program. */
+const harmless: ReadonlySet<Operation> = new Set(["host-key", "grant", "revoke", "rotate"] as const);
 
 /** By the journal, which every copy of a cluster's context shares, and which one command writes at a time. */
 const underWay = new WeakMap<Journal, () => Promise<ChangeVerdict>>();
@@ -13,7 +18,7 @@ export async function verdictOf({ journal }: Pick<ClusterContext, "journal">): P
 
 /** Has every intent of a command pass its verdict first, until the result is disposed. Without an intent, nothing is loaded or asked. */
 export function openVerdict(
-  context: ClusterContext,
+  context: LiveCluster & PictureContext,
   { command, isUnjudged }: { readonly command: string; readonly isUnjudged: boolean },
   signal: AbortSignal,
 ): Disposable {
@@ -21,9 +26,10 @@ export function openVerdict(
   const load = once(async () => new (await import("./verdict.ts")).ChangeVerdict(context, command));
   underWay.set(journal, load);
   journal.beforeIntent = async (intent) => {
+    if (harmless.has(intent.operation)) return;
     const verdict = await load();
-    verdict.changes.add(intent);
     if (!isUnjudged && !signal.aborted) await verdict.begin(signal);
+    verdict.changes.add(intent);
   };
   return {
     [Symbol.dispose]: () => {

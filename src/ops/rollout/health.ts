@@ -1,8 +1,10 @@
 import { hostSpecFor } from "../../config/schema/host-settings.ts";
 import { emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
+import { damageText } from "../../core/health/damage.ts";
 import { type Picture, whyUnseen } from "../../core/health/picture.ts";
+import { recoveryMs } from "../../core/health/recovery.ts";
 import { crashingIn } from "../../core/health/service-damage.ts";
-import { type ChangeVerdict, damageText, recoveryMs } from "../../core/health/verdict.ts";
+import type { ChangeVerdict } from "../../core/health/verdict.ts";
 import { verdictOf } from "../../core/health/verdict-of.ts";
 import { probeContainer } from "../../core/hosts/probe-container.ts";
 import { runHook } from "../../core/hosts/steps/hooks.ts";
@@ -160,8 +162,8 @@ export async function readBaseline(
 ): Promise<Baseline | undefined> {
   const verdict = await verdictOf(context);
   if (!verdict) return undefined;
-  let before = await verdict.picture(hasNodes, signal);
-  if (before.services.error) before = await verdict.picture(hasNodes, signal); // an election may have begun in between
+  let before = await verdict.pictures.take(hasNodes, signal);
+  if (before.services.error) before = await verdict.pictures.take(hasNodes, signal); // an election may have begun in between
   const why = hasNodes && whyUnseen(before);
   if (why) throw noManager(why, "");
   const { judged } = before.services;
@@ -274,7 +276,10 @@ export async function untilConverged(
   );
   if (damages.length === 0) return await (nodeId === undefined ? undefined : forgetLost(context));
   await record();
-  throw new BeltError("timeout", `${name} is back, but ${damageText(damages)}`, { hint: stopHint(lacks[0]?.name) });
+  const hint = lacks[0]
+    ? stopHint(lacks[0].name)
+    : `No further machine was changed. To go on: ${damages[0]?.finding.fix}`;
+  throw new BeltError("timeout", `${name} is back, but ${damageText(damages)}`, { hint });
 }
 
 /**

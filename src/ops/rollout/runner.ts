@@ -367,7 +367,7 @@ export class Runner {
       await baseline.verdict.requireMoved(signal, baseline.before);
     } catch (error) {
       if (signal.aborted || !isBeltError(error, "timeout")) throw error;
-      const now = await baseline.verdict.picture(true, signal);
+      const now = await baseline.verdict.pictures.take(true, signal);
       const names = changedSoFar(context).filter((name) => !namesOf(views).includes(name));
       const changed = (now.observed.nodes ?? []).filter((node) => names.includes(machineNameOf(node)));
       const [ids, failures] = [changed.map(({ id }) => id), failedSince(baseline, now)];

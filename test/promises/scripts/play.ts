@@ -65,6 +65,20 @@ services=$(belt docker service ls --format '{{.Name}} {{.Replicas}}')
   belt docker service inspect --format "service ${serviceFormat} $replicas" "$name" </dev/null
 done <<<"$services"`;
 
+/** Starts a service that keeps crashing as soon as there is a swarm, and ends it for the steps that report on all services. */
+const crashing = {
+  start: `[ -e ~/crashing ] || { belt docker node ls && tar -C / -cf ~/crash.tar bin/busybox &&
+  belt --host "$(belt docker node ls --format '{{.Hostname}}' | paste -sd,)" docker import ~/crash.tar localhost:1/crash:1 &&
+  belt docker service create -d --init --name crash --replicas 3 --no-resolve-image localhost:1/crash:1 /bin/busybox sh -c '/bin/busybox sleep 3; exit 1' &&
+  touch ~/crashing && sleep 15; } >/dev/null`,
+  end: "[ ! -e ~/crashing ] || { belt docker service rm crash >/dev/null; rm ~/crashing; }",
+};
+
+function preludeTo(line: string): string {
+  if (!process.env["BELT_TEST_CRASHING"]) return "";
+  return /--check|service ls/.test(line) ? crashing.end : crashing.start;
+}
+
 /**
  * Runs a release's script with bash on real machines. `belt` and the package `beltkit` are those of a built checkout. Each line is one
  * step, and the script goes on after one that fails.
@@ -88,8 +102,8 @@ export async function play(checkout: string, release: string, script: string): P
     (await promisify(execFile)("bash", ["-c", `exec </dev/null\n${text}`], { cwd, env, maxBuffer: 2 ** 26 })).stdout;
 
   const lines = linesOf(await readFile(path.join(project, `${script}.sh`), "utf8")).filter((line) => line[0] !== "#");
-  const numbered = lines.map((line) => `echo '${stepMark}'\n${line}\necho $? >>~/codes`);
-  const output = await bash(["exec 2>&1", ...numbered, "pwd >~/cwd"].join("\n"), project);
+  const numbered = lines.map((line) => `echo '${stepMark}'\n${preludeTo(line)}\n${line}\necho $? >>~/codes`);
+  const output = await bash(["exec 2>&1", ...numbered, crashing.end, "pwd >~/cwd"].join("\n"), project);
   const [codes = [], [cwd = ""] = []] = await Promise.all(
     ["codes", "cwd"].map(async (file) => linesOf(await readFile(path.join(home, file), "utf8"))),
   );
