@@ -83,9 +83,7 @@ export class TrafficWatch {
     const [was, is, ofRecords] = [before.balancer, now.balancer, recordDamage(comparison)];
     if (was?.kind !== "found" || !is) return ofRecords;
     if (is.kind !== "found") {
-      const hosts = (was.proxies ?? []).filter(
-        ({ name, state }) => state === "running" && isMeantToRun(name, comparison),
-      );
+      const hosts = (was.proxies ?? []).filter(({ name, state }) => state === "running" && !changes.hasRemoved(name));
       const isChanged = (this.hasEdit && changes.has("balancer")) || hosts.some(({ name }) => changes.has(name));
       const message = is.kind === "missing" ? "the balancer is gone" : `the balancer cannot be asked: ${is.why}`;
       const finding = unknown("balancer.unknown", "balancer", message, belt("status"));
@@ -222,7 +220,7 @@ function proxyDamage(both: Balancers): readonly TrafficDamage[] {
   return (is.proxies ?? []).flatMap((proxy): TrafficDamage | [] => {
     const { name, state } = proxy;
     const old = was.proxies?.find((one) => one.name === name);
-    if (old?.state !== "running" || !isMeantToRun(name, both)) return [];
+    if (old?.state !== "running" || changes.hasRemoved(name)) return [];
     const isDisturbed = changes.hasDisturbed(name);
     const excuse = isDisturbed ? undefined : "its machine was not changed";
     const finding = proxyFinding(proxy, is.proxies);
@@ -249,10 +247,6 @@ function recordDamage({ before, now, changes }: Comparison): readonly Damage[] {
       changes.has("dns") || before.observed.machines.some(({ name }) => changes.has(name, "create", "remove"));
     return { finding, state: "failing", excuse: isChanged ? undefined : "belt has not changed it" };
   });
-}
-
-function isMeantToRun(machine: string, { changes }: Comparison): boolean {
-  return !changes.has(machine, "remove") || changes.has(machine, "create");
 }
 
 function targetsWith(status: "healthy" | "unknown", { targets }: FoundBalancer, port: number): readonly string[] {
