@@ -47,7 +47,7 @@ export type FindingCode =
   | `ssh.${"key-added" | "key-removed"}`
   | `stack.${"network-differs" | "volume-differs" | "network-name-taken" | "network-driver" | "subnet-overlap"}`
   | `stack.${"network-full" | "network-unused" | "content-differs" | "content-unknown" | "content-not-shared"}`
-  | `stack.${"volume-missing" | "port-closed" | "update-paused"}`
+  | `stack.${"volume-missing" | "port-closed" | "update-paused" | "update-gap"}`
   | "sudo.refused"
   | `swarm.${"external-ca" | "small-ingress"}`
   | `watcher.${"paused" | "silent" | "stalled" | "file-not-applied" | "other-file" | "no-reservations"}`;

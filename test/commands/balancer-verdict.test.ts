@@ -58,9 +58,9 @@ describe("an edit of the balancer", () => {
   });
 
   it("of its groups is taken back if the new targets pass their checks, and answer no client", async () => {
-    const isServing = () =>
-      Object.values(world.world().balancer.targets).some(({ name, isIn }) => isIn && name === "node1");
+    let isServing = () => true;
     await using world = await open({ probePort: async () => isServing() });
+    isServing = () => Object.values(world.world().balancer.targets).some(({ name, isIn }) => isIn && name === "node1");
     await world.describe(fileOf().replace("[workers]", "[managers]"));
     expect((await errorOf(world.up())).message).toContain("stop sending traffic to the group workers");
     expect(isServing()).toBe(true);
@@ -90,6 +90,18 @@ describe("a port that dies during a deploy", () => {
     expect((await errorOf(world.deploy({ ports: ["81:80"] }))).message).toContain(
       "port 80 of the balancer has no healthy target",
     );
+  });
+
+  it.for([
+    [60, undefined],
+    [600, "change.harmful"],
+  ])("is waited for, if its checks pass and it fails %i requests", async ([failures, code]) => {
+    let isServing = () => true;
+    await using world = await open({ probePort: async () => isServing() });
+    let failed = 0;
+    isServing = () => !JSON.stringify(world.world().services).includes("V=2") || failed++ >= failures;
+    expect((await errorOf(world.deploy({ environment: ["V=2"] })))?.code).toBe(code);
+    expect(world.notes().includes("failed requests after the new tasks had started")).toBe(!code);
   });
 
   it("is only mentioned if its service is scaled to 0", async () => {

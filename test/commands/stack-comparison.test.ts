@@ -276,7 +276,7 @@ describe("ports", () => {
     );
     expect((await refusal(ports(83, 82, 84))).message).toContain("shop_a and shop_b wait for each other's ports");
     await deploy(ports(0, 82, 84));
-    expect(await deploy(ports(83, 82, 84))).toBe("");
+    expect(await deploy(ports(83, 82, 84))).toMatch(/^shop_a will be down during its update[^\n]*$/);
   });
 });
 

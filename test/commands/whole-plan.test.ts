@@ -97,3 +97,20 @@ it("up without changes reads the files of each host once", async () => {
   await belt("up", { link });
   expect(calls.filter((call) => call.includes("host.files"))).toHaveLength(2);
 });
+
+it("plan names a published port that the hosts' new firewall closes", async () => {
+  const Ports = [{ Protocol: "tcp", PublishedPort: 5432, TargetPort: 5432, PublishMode: "host" }];
+  changeWorld(folder.path, ({ services }) => ({
+    services: { "id-db": { version: 2, spec: { ...services["id-db"].spec, EndpointSpec: { Ports } } } },
+  }));
+  const planWith = async (group) => {
+    await describeDb(ssd);
+    const rules = `firewall: { operators: [192.0.2.1/32], publish: [{ ports: [5432], from: any, groups: [${group}] }] }\n`;
+    await writeFile(path.join(folder.path, "cluster.yml"), rules, { flag: "a" });
+    return await belt("plan", { traits: { firewall: "host" } });
+  };
+  expect(await planWith("managers")).toMatch(
+    /cuts-traffic.*publishes 5432\/tcp, which the new firewall rules do not open/s,
+  );
+  expect(await planWith("db")).not.toContain("cuts-traffic");
+});

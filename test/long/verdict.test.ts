@@ -40,7 +40,6 @@ it("a task that exits after a second on its new node fails evacuate and rm, whic
 
   for (const line of ["evacuate node1 --yes", "rm node1 --no-file --yes"]) {
     const { code, text } = await belt(line);
-    console.log(text);
     expect(code, text).toBe(1);
     expect(text).toMatch(/api runs 0 of 1 tasks: .*non-zero exit \(1\)/);
     expect(text).toContain("and that has mended it");

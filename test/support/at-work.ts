@@ -1,9 +1,9 @@
 let cryptoJobs = 0;
 
 // Encrypted keys are opened with these, on other threads, and Node.js lists no resource for them.
-for (const name of ["deriveBits", "generateKey", "importKey", "exportKey"]) {
-  const run = crypto.subtle[name].bind(crypto.subtle);
-  crypto.subtle[name] = (...args) => {
+for (const name of ["deriveBits", "generateKey", "importKey"]) {
+  const run = Object(crypto.subtle)[name].bind(crypto.subtle);
+  Object(crypto.subtle)[name] = (...args: unknown[]) => {
     cryptoJobs += 1;
     return run(...args).finally(() => {
       cryptoJobs -= 1;

@@ -16,7 +16,7 @@ export interface Damage {
 }
 
 /** The excuse for what must follow from the user's own request. */
-export const requested = "as requested, its node is out of service";
+export const requested = "as requested, a node that ran it is out of service";
 
 /** Two pictures, and what the command did between them. */
 export interface Comparison {

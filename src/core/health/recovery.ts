@@ -83,7 +83,10 @@ export async function awaitRecovery(
     if (broken.some(({ isFinal }: TrafficDamage) => isFinal)) return true;
     if (broken.some(({ state }) => state === "starting")) calmMs = nowMs;
     wholeMs = broken.length > 0 ? Number.POSITIVE_INFINITY : Math.min(wholeMs, nowMs);
-    if (broken.length > 0) return nowMs - startMs >= recoveryMs + holdMs || (!isStep && nowMs - calmMs >= graceMs);
+    if (broken.length > 0)
+      return (
+        nowMs - startMs >= recoveryMs + holdMs || (!isStep && recovery.ms === undefined && nowMs - calmMs >= graceMs)
+      );
     return last.damages.length === 0 && nowMs - wholeMs >= holdMs;
   };
   const what = (): string => damageText(last.damages) || `services must stay up for ${holdMs / 1000} s`;

@@ -61,7 +61,8 @@ export class ServiceWatch {
       const running = now.services.tasks.get(id)?.filter(isUp) ?? [];
       const [oldIds, runningIds] = [idsOf(old), idsOf(running)];
       const lost = old.filter((task) => !runningIds.has(task.id));
-      const isRetired = lost.length > 0 && lost.every(({ nodeId }) => retired.has(nodeId));
+      const displaced = lost.filter(({ nodeId }) => comparison.changes.has(this.#machines.get(nodeId) ?? ""));
+      const isRetired = displaced.length > 0 && displaced.every(({ nodeId }) => retired.has(nodeId));
       // A global service wants nothing of a node that is away, or that no longer fits.
       const least = !goal.isGlobal ? 0 : isStep ? had : goal.isOptional ? 0 : 1;
       const should = Math.max(least, Math.min(had, judged.desired));

@@ -4,6 +4,7 @@ import { differences } from "../../providers/resources/balancer-kind.ts";
 import type { SwarmService } from "../../swarm/engine.ts";
 import { steadyMs } from "../../swarm/tasks/crash-loop.ts";
 import { belt, problem, unknown } from "../../util/finding.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { balancerOf } from "../resources/balancer.ts";
 import { standingIn } from "../resources/scope.ts";
@@ -38,7 +39,11 @@ interface Balancers extends Comparison {
 /** Compares the balancer, its machines and the DNS records with those before a change, for one command. */
 export class TrafficWatch {
   readonly #context: PictureContext;
-  /** The ports that answered a client before the edit of the balancer; absent if the file has no edit. */
+  /** Whether the file had other settings or groups than the balancer. */
+  hasEdit = false;
+  /** The ports that failed a client for a while after a deploy. */
+  readonly gaps = new Set<number>();
+  /** The ports that answered a client before an edit of the balancer or a deploy. */
   #answered: readonly number[] | undefined;
   /** What the command has edited, by port, even if that was taken back since. */
   readonly #edits = new Map<number, readonly string[]>();
@@ -47,11 +52,6 @@ export class TrafficWatch {
 
   constructor(context: PictureContext) {
     this.#context = context;
-  }
-
-  /** Whether the file had other settings or groups than the balancer. */
-  get hasEdit(): boolean {
-    return this.#answered !== undefined;
   }
 
   /** The edits of the balancer, as the plan has them. */
@@ -64,12 +64,13 @@ export class TrafficWatch {
     return [...this.#edits.keys()].filter((port) => !this.#answered?.includes(port));
   }
 
-  /** Tries the ports as a client, if the file edits the balancer. The firewalls change before the balancer does. */
-  async begin(first: Picture, signal: AbortSignal): Promise<void> {
+  /** Tries the ports as a client, before a deploy or if the file edits the balancer. The firewalls change before the balancer does. */
+  async begin(first: Picture, isDeploy: boolean, signal: AbortSignal): Promise<void> {
     const [was, wanted] = [first.balancer, this.#context.spec.balancer];
     if (was?.kind !== "found" || !was.settings || !wanted) return;
     const settings = (await balancerOf(this.#context))?.driver.fit?.(wanted) ?? wanted;
-    if (differences(was.settings, settings).length + this.#formerGroups(first).length === 0) return;
+    this.hasEdit = differences(was.settings, settings).length + this.#formerGroups(first).length > 0;
+    if (!this.hasEdit && !isDeploy) return;
     const answers = await Promise.all(was.ports.map(({ port }) => this.#answers(was, port, signal)));
     this.#answered = was.ports.flatMap(({ port }, index) => (answers[index] ? port : []));
   }
@@ -109,10 +110,10 @@ export class TrafficWatch {
     const edits = this.#editsOf(port, both);
     if (edits.length > 0) this.#edits.set(port, edits);
     const isEdited = this.#edits.has(port) && !isStep;
-    if (served.length === 0 && !(hasAnswered && isEdited)) return undefined;
+    if (served.length === 0 && !hasAnswered) return undefined;
 
     const lagMs = is.proxies ? noticeMs.haproxy : noticeMs.cloud;
-    const { excuse, doubtMs = 0 } = this.#blame(old, both, { isEdited, lagMs });
+    const { excuse, doubtMs = 0, isDeployed } = this.#blame(old, both, { isEdited, lagMs });
     const waitMs = edits.length > 0 ? 2 * lagMs : doubtMs;
     const isProven = waitMs <= 0 || this.#ageMs(`${port} ${edits}`) >= waitMs;
     const finding = (what: string) =>
@@ -133,6 +134,21 @@ export class TrafficWatch {
     }
     if (isEdited && hasAnswered && !(await this.#answers(is, port, signal)))
       return { finding: finding("no longer answers requests"), state: "failing", excuse, isFinal };
+    // A check that only connects passes as soon as Docker has opened the port.
+    if (isDeployed && hasAnswered && !(await this.#answers(is, port, signal))) {
+      this.gaps.add(port);
+      return {
+        finding: finding("no longer answers requests"),
+        state: publishers(now, old).length > 0 ? "starting" : "failing",
+      };
+    }
+    const lost = targetsWith("unhealthy", is, port).filter((name) => served.includes(name));
+    if (isEdited && lost.length > 0 && isProven)
+      return {
+        finding: finding(`fails its check on ${compressNames(lost)}`),
+        state: "failing",
+        excuse: "other targets pass it",
+      };
     return isProven ? undefined : { finding: finding("has yet to pass its checks"), state: "unproven", excuse };
   }
 
@@ -141,7 +157,7 @@ export class TrafficWatch {
     old: BalancerPort,
     { before, now, changes, was, excused }: Balancers,
     { isEdited, lagMs }: { readonly isEdited: boolean; readonly lagMs: number },
-  ): { readonly excuse?: string; readonly doubtMs?: number } {
+  ): { readonly excuse?: string; readonly doubtMs?: number; readonly isDeployed?: true } {
     const { spec } = this.#context;
     const versions = new Map(publishers(before, old).map(({ id, version }) => [id, version]));
     const owners = now.services.judged.filter(({ service }) => versions.has(service.id) || publishes(service, old));
@@ -156,13 +172,13 @@ export class TrafficWatch {
     const served = targetsWith("healthy", was, old.port);
     const { machines, service } = standingIn(spec, now.observed);
     const staying = new Set(machines.flatMap(({ id, name }) => (service.get(id) === "out" ? [] : name)));
-    if (served.every((name) => changes.has(name) && !staying.has(name)))
+    if (served.length > 0 && served.every((name) => changes.has(name) && !staying.has(name)))
       return { excuse: "as requested, its targets are out of service" };
     const isDeployed = ({ id, name, version }: SwarmService): boolean =>
       version !== versions.get(id) &&
       changes.subjects.some((one) => one === `service ${name}` || `stack ${name}`.startsWith(`${one}_`));
     if (wanted.some((one) => isDeployed(one.service)))
-      return { doubtMs: publishers(now, old).length > 0 ? lagMs - steadyMs : lagMs }; // the deploy has watched its tasks
+      return { isDeployed: true, doubtMs: publishers(now, old).length > 0 ? lagMs - steadyMs : lagMs }; // the deploy has watched its tasks
     const path = [...served, ...(was.proxies ?? []).map(({ name }) => name)];
     // New and removed machines change the firewalls too, but only their lists of members.
     const isWalled =
@@ -249,7 +265,11 @@ function recordDamage({ before, now, changes }: Comparison): readonly Damage[] {
   });
 }
 
-function targetsWith(status: "healthy" | "unknown", { targets }: FoundBalancer, port: number): readonly string[] {
+function targetsWith(
+  status: "healthy" | "unhealthy" | "unknown",
+  { targets }: FoundBalancer,
+  port: number,
+): readonly string[] {
   return targets.flatMap(({ name, state, health }) =>
     state === "in" && health.some((one) => one.port === port && one.status === status) ? name : [],
   );

@@ -49,7 +49,7 @@ export class ChangeVerdict {
     ]);
     if (picture.balancer || records)
       this.#traffic = new (await import("./traffic-damage.ts")).TrafficWatch(this.#context);
-    await this.#traffic?.begin(picture, signal);
+    await this.#traffic?.begin(picture, /^(stack|service|rollback)\b/.test(this.#command), signal);
     return { ...picture, records };
   }
 
@@ -119,6 +119,10 @@ export class ChangeVerdict {
       : await this.#require({ before, stage: "end" }, signal);
     if (damages.some(isBroken)) this.#note(`now ${damageText(damages.filter(isBroken))}`);
     for (const message of evictedFromData({ before, now })) this.#note(message);
+    for (const port of damages.length > 0 ? [] : (this.#traffic?.gaps ?? []))
+      this.#note(
+        `port ${port} of the balancer failed requests after the new tasks had started; with a health check, an update waits for each task`,
+      );
     if (before.services.error) this.#note(`the services were not checked: ${before.services.error}`);
     const wereShort = new Set(before.services.judged.filter(isShort).map(({ service }) => service.id));
     const still = now.services.judged.flatMap((one) =>
@@ -148,7 +152,8 @@ export class ChangeVerdict {
       return [];
     });
     if (undone.length > 0) {
-      const left = (await this.recovery({ ...recovery, ms: graceMs }, signal)).damages;
+      // The scheduler gives a node up only after five failures there.
+      const left = (await this.recovery({ ...recovery, ms: 2 * graceMs }, signal)).damages;
       lines.push(
         `belt has taken back ${undone.join(" and ")}, ${left.length > 0 ? `but ${damageText(left)}` : "and that has mended it"}`,
       );

@@ -29,7 +29,7 @@ import { overlayWarnings } from "../membership/engine-guard.ts";
 import { changedKeys } from "./changed-keys.ts";
 import { driftWithFileSystems } from "./file-systems.ts";
 import { blockersOf } from "./preflight.ts";
-import { leftoversAhead, shortagesAhead } from "./services-ahead.ts";
+import { closedAhead, leftoversAhead, shortagesAhead } from "./services-ahead.ts";
 
 interface Planning extends Selection {
   /** Whether the providers' checks have just run. */
@@ -81,16 +81,18 @@ export async function planFor(
   const proposal = propose(spec, observed, { only });
   // A key file that cannot be read is a fault of the cluster file, and fails the plan too.
   if (namesWith(proposal.changes, "create", "replace").size > 0) await context.operatorsKeys();
-  const [blockers, { engine, warnings }, ahead] = await Promise.all([
+  const [blockers, { engine, warnings }, ahead, closed] = await Promise.all([
     blockersOf({ ...proposal, context, approval, namesakes: alike }, signal),
     planEngines(context, observed, signal),
     shortagesAhead(context, { ...proposal, copyVolumes: approval.copyVolumes }, signal),
+    closedAhead(context, proposal, signal),
   ]);
   const refusals = blockers.flatMap((blocker) => asRequirement(spec, blocker));
   const others = [
     ...alike,
     ...ahead.findings,
     ...leftovers,
+    ...closed,
     ...resources.unseenResources.map((what) => warning("resources.unknown", "resources", what)),
     ...resources.resourceWarnings.map((what) => warning("resources.caveat", "resources", what)),
     ...(await unpriced(context, proposal, signal)),
@@ -102,7 +104,12 @@ export async function planFor(
     ...(await supersedes(context, seen, signal)),
   ];
   const plan = {
-    changes: inOrder([...ahead.changes, ...repairsBeyond(proposal, engines.repairs)]),
+    changes: inOrder([
+      ...ahead.changes.map(
+        (one): Change => (closed.length > 0 && one.action === "firewall" ? { ...one, risk: "cuts-traffic" } : one),
+      ),
+      ...repairsBeyond(proposal, engines.repairs),
+    ]),
     ...(only && { only }),
     ...(blockers.length > 0 && { blockers }),
     ...(engine && { engine }),
@@ -155,7 +162,10 @@ export async function blockersIn(
 function asRequirement(spec: ClusterSpec, { code, message, hint = "" }: Blocker): readonly Finding[] {
   if (code === "guard.unseen") return [problem("requirement.unseen-machines", spec.provider, message, hint)];
   const isOfSwarm = code === "spec.invalid" || code === "host.unfit" || code === "guard.quorum";
-  return isOfSwarm ? [problem("requirement.swarm", "swarm", message, hint)] : [];
+  const withoutExcerpts = message.replace(/\n .*/g, "").replace(/\n+/g, "; ");
+  return isOfSwarm
+    ? [problem("requirement.swarm", "swarm", code === "spec.invalid" ? withoutExcerpts : message, hint)]
+    : [];
 }
 
 /** The engine for new machines, and what an upgrade to the pinned version would cut. */

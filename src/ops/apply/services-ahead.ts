@@ -2,13 +2,15 @@ import { isNodeSpec } from "../../config/types.ts";
 import type { ClusterContext } from "../../core/context.ts";
 import { observedManagers } from "../../core/observe/manager-client.ts";
 import type { Observed } from "../../core/observe/observed.ts";
+import { opensPort } from "../../core/plan/open-ports.ts";
 import { availabilityToSet, keysToDrop, wasCordoned } from "../../core/plan/owned-labels.ts";
 import type { Change } from "../../core/plan/planned.ts";
 import { namesWith, type Proposal } from "../../core/plan/proposal.ts";
 import type { Approval } from "../../core/run/approval.ts";
+import type { SwarmService } from "../../swarm/engine.ts";
 import { isTransient } from "../../swarm/managers.ts";
 import { isOwnerUpdating } from "../../swarm/tasks/moving.ts";
-import { isOpen, type PlacementNode } from "../../swarm/tasks/placement.ts";
+import { fits, isOpen, type PlacementNode } from "../../swarm/tasks/placement.ts";
 import { belt, type Finding, warning } from "../../util/finding.ts";
 import { serviceShortages } from "../drain/shortages.ts";
 
@@ -58,15 +60,45 @@ export async function leftoversAhead(
 ): Promise<readonly Finding[]> {
   const { nodes = [] } = observed;
   if (!always && context.journal.state.open.length === 0 && !nodes.some(wasCordoned)) return [];
-  const services = await observedManagers(context, observed, signal)
-    .then((managers) => managers?.services.list(signal))
-    .catch((error: unknown) => {
-      if (signal.aborted || !isTransient(error)) throw error; // this run may be what repairs the managers
-    });
-  return (services ?? []).flatMap((service) => {
+  return (await servicesIn(context, observed, signal)).flatMap((service) => {
     const isBack = service.waitsFor?.every((name) => nodes.some((node) => node.hostname === name && isOpen(node)));
     if (!isBack && (service.note === "none" || isOwnerUpdating(service))) return [];
     const what = "the service still has the temporary spec of an unfinished command, and will get its own back";
     return [{ ...warning("interrupted", service.name, what, belt("up")), byUp: true }];
   });
+}
+
+/** The published ports that new rules for the hosts' firewalls keep closed. */
+export async function closedAhead(
+  context: ClusterContext,
+  { changes, observed }: Proposal,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  if (!context.spec.firewall || namesWith(changes, "firewall").size === 0) return [];
+  return (await servicesIn(context, observed, signal)).flatMap(({ name, constraints, hostPorts, meshPorts = [] }) => {
+    const groups = observed.machines.flatMap(({ node, group }) =>
+      node && constraints.every((one) => fits(one, node)) ? group : [],
+    );
+    const closed = [...hostPorts, ...meshPorts].filter((text) => {
+      const [port, protocol = ""] = text.split("/");
+      return !opensPort(context.spec, { port: Number(port), protocol }, hostPorts.includes(text) ? groups : []);
+    });
+    const what = `the service publishes ${closed.join(", ")}, which the new firewall rules do not open`;
+    return closed.length > 0
+      ? warning("stack.port-closed", name, what, "if clients need it, add it to firewall.publish")
+      : [];
+  });
+}
+
+async function servicesIn(
+  context: ClusterContext,
+  observed: Observed,
+  signal: AbortSignal,
+): Promise<readonly SwarmService[]> {
+  try {
+    return (await (await observedManagers(context, observed, signal))?.services.list(signal)) ?? [];
+  } catch (error) {
+    if (signal.aborted || !isTransient(error)) throw error;
+    return []; // this run may be what repairs the managers
+  }
 }

@@ -88,6 +88,7 @@ class Course {
   #same = { as: "", sinceMs: 0 };
   #troubledMs: number | undefined;
   #failedMs = 0;
+  #stoppingMs = Number.NEGATIVE_INFINITY;
 
   constructor(spec: RawObject, awaited: Awaited) {
     const name = nameOf(spec);
@@ -142,7 +143,13 @@ class Course {
       [this.state, this.#troubledMs, this.culprit] = ["steady", undefined, undefined];
       return;
     }
-    const isFailing = fresh.length > 0 || verdict.state === "unplaced";
+    // A new task may need the port or the memory of the one that it replaces.
+    const isStopping = ({ id, state, isEnding }: TaskDetails) =>
+      isEnding && state === "running" && this.old.includes(id);
+    if (verdict.culprit?.desiredState === "ready" && tasks.get(service.id)?.some(isStopping)) this.#stoppingMs = nowMs;
+    const isUnplaced =
+      verdict.state === "unplaced" && (this.old.length === 0 || Math.min(sameMs, nowMs - this.#stoppingMs) >= stuckMs);
+    const isFailing = fresh.length > 0 || isUnplaced;
     if (isFailing) this.#troubledMs ??= nowMs;
     this.state = this.#troubledMs === undefined ? "starting" : "troubled";
     if (fresh.length > 0) this.#failedMs = nowMs;

@@ -1,6 +1,7 @@
 import { type ClusterSpec, isNodeSpec } from "../../config/types.ts";
 import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import { roomIn, usualSize } from "../../core/plan/address-pools.ts";
+import { opensPort } from "../../core/plan/open-ports.ts";
 import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
 import { hostNameOf, machineNameOf } from "../../swarm/machine-name.ts";
 import {
@@ -103,24 +104,16 @@ function activation(nodes: readonly SwarmNode[]): Command {
   return belt("swarm activate", compressNames(namesOf(nodes)));
 }
 
-/** The routing mesh answers on every node, a port in host mode only where its task runs. */
 function closedPorts({ cluster, plan, nodes }: Setting, spec: RawObject): readonly Finding[] {
-  const { firewall, balancer, machines } = cluster;
+  const { firewall, machines } = cluster;
   if (!firewall) return [];
-  // These are open to the balancer. Opening them to others would let clients go around it.
-  const balanced = (balancer?.ports ?? [])
-    .flatMap(({ to, check }) => [to, check.port])
-    .map((port) => ({ protocol: "tcp", from: port, to: port, groups: balancer?.groups ?? [] }));
-  const open = [...firewall.publish, ...balanced];
   const hosts = new Set(namesOf(nodes.filter((node) => fitsOn(spec, node))));
   const own = new Set(machines.filter(({ name }) => hosts.has(name)).map(({ group }) => group));
   const portsOf = (one: RawObject) => listAt(one, "EndpointSpec", "Ports").filter(({ PublishedPort }) => PublishedPort);
   const had = portsOf(plan.live.services.get(nameOf(spec))?.spec ?? {}).map(({ PublishedPort }) => PublishedPort);
   const closed = portsOf(spec).flatMap(({ PublishedPort, Protocol, PublishMode }) => {
-    const [port, protocol] = [Number(PublishedPort), Protocol || "tcp"];
-    const rules = open.filter((one) => one.protocol === protocol && one.from <= port && port <= one.to);
-    const isAnywhere = PublishMode !== "host" || own.size === 0;
-    if (had.includes(port) || rules.some(({ groups }) => isAnywhere || groups.some((one) => own.has(one)))) return [];
+    const [port, protocol] = [Number(PublishedPort), String(Protocol || "tcp")];
+    if (had.includes(port) || opensPort(cluster, { port, protocol }, PublishMode === "host" ? [...own] : [])) return [];
     return [protocol === "tcp" ? port : `${port}/${protocol}`];
   });
   if (closed.length === 0) return [];

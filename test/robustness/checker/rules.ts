@@ -111,7 +111,8 @@ export const rules: Readonly<Record<string, Rule>> = {
     if (!command || step.meanwhile) return;
     if (dryRun && changes(before, dryRun.after).length === 0) {
       const onlyPrints = /^(up|stack (deploy|rollback))\b/.test(command.line);
-      const refuses = dryRun.code !== 0 || (onlyPrints && /would (be )?refuse|would stop the/.test(dryRun.output));
+      const refuses =
+        dryRun.code !== 0 || (onlyPrints && /would (be )?refuse|would stop the|will not run until/.test(dryRun.output));
       if (refuses ? command.code === 0 : isRefusal(command.code))
         yield `belt ${command.line} exits with ${command.code}, but its dry run ${refuses ? "refuses" : "passes"}`;
     }

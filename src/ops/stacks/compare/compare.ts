@@ -11,6 +11,7 @@ import type { StackFiles, StackOptions } from "../types.ts";
 import { dataLeftBehind } from "./data-guard.ts";
 import type { Disks } from "./disks.ts";
 import { errorOf, ofExisting } from "./finding.ts";
+import { updateGap } from "./gaps.ts";
 import { missingImages } from "./images.ts";
 import { compareNetworks } from "./networks.ts";
 import { takenHostPorts, unappliedPlacement } from "./room.ts";
@@ -64,6 +65,7 @@ export async function compareStack(
   const all = [
     ...[compareNetworks(plan), compareStored(plan), volumes],
     ...[left, secondWriters(plan, subjects), disturbedWork(plan, subjects, before), ports, placement, disks.unknown()],
+    subjects.flatMap(updateGap),
   ].flat();
   // Services that share a volume find the same.
   const findings = [...new Map(all.map((one) => [one.message, one])).values()];

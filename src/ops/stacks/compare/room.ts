@@ -40,7 +40,17 @@ export async function takenHostPorts(setting: Setting, signal: AbortSignal): Pro
     const isFull = free.every((node) => runsOn.includes(node));
     if (!(isReplaced && keepsPort && isFull && valueAt(spec, "UpdateConfig", "Order") === "start-first")) return [];
     const found = `${name} updates with order: start-first, but new tasks cannot start while the old tasks hold ${titles} on all its nodes`;
-    return [warning("placement.port-held", name, found, 'Write "order: stop-first" in its update_config.')];
+    // The update would leave a pending task, for which the next one stops a running task, and which Docker then never schedules.
+    const isCertain = subject.serving >= free.length && needed >= free.length && !setting.expectsNode(spec);
+    return [
+      finding(
+        isCertain ? "problem" : "warning",
+        "placement.port-held",
+        name,
+        found,
+        'Write "order: stop-first" in its update_config.',
+      ),
+    ];
   });
   return (await Promise.all(found)).flat();
 }

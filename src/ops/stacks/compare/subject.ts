@@ -21,6 +21,8 @@ export interface Subject {
   readonly isRetried: boolean;
   /** Whether tasks may start on nodes that it could not have had before: it is new, or its placement or its scale changes. */
   readonly isPlacedAnew: boolean;
+  /** How many of its tasks run, if all is well with it; otherwise 0. */
+  readonly serving: number;
   /** The nodes that it has tasks on now. */
   readonly runsOn: readonly SwarmNode[];
   /** The nodes where it may have a task afterwards, also those that are down or paused for now. */
@@ -45,6 +47,7 @@ export function subjectsOf(plan: StackPlan, nodes: readonly SwarmNode[], { verdi
       isReplaced: runsOn.length > 0 && replacesTasks(changed),
       isRetried: verdicts.get(name)?.state === "stuck" || verdicts.get(name)?.isOverlooked === true,
       isPlacedAnew: !before || changed.some(({ path }) => /^Mode\b|\.Placement\.(?!Platforms)/.test(path)),
+      serving: verdicts.get(name)?.state === "done" ? (verdicts.get(name)?.running ?? 0) : 0,
       runsOn,
       mayRunOn: replicasOf(spec) === 0 ? [] : nodes.filter(takesTasks),
     };
