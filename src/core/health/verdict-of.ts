@@ -21,17 +21,19 @@ export function openVerdict(
   context: LiveCluster & PictureContext,
   { command, isUnjudged }: { readonly command: string; readonly isUnjudged: boolean },
   signal: AbortSignal,
-): Disposable {
+): Disposable & { end(): Promise<void> } {
   const { journal } = context;
   const load = once(async () => new (await import("./verdict.ts")).ChangeVerdict(context, command));
+  let verdict: ChangeVerdict | undefined;
   underWay.set(journal, load);
   journal.beforeIntent = async (intent) => {
     if (harmless.has(intent.operation)) return;
-    const verdict = await load();
+    verdict = await load();
     if (!isUnjudged && !signal.aborted) await verdict.begin(signal);
     verdict.changes.add(intent);
   };
   return {
+    end: async () => await verdict?.end(signal),
     [Symbol.dispose]: () => {
       underWay.delete(journal);
       journal.beforeIntent = undefined;

@@ -10,7 +10,7 @@ import { makeFolder } from "../../util/fs/files.ts";
 import { pathExists } from "../../util/fs/host-files.ts";
 import { isReadOnly } from "../../util/read-only.ts";
 import { type ClusterContext, emit } from "../context.ts";
-import { openVerdict, verdictOf } from "../health/verdict-of.ts";
+import { openVerdict } from "../health/verdict-of.ts";
 import type { Applied } from "../shared/revision.ts";
 import { openTraffic, trafficOf } from "../traffic/traffic-of.ts";
 import { type EditedFile, invert, withEdited, writeEdited } from "./file-edit.ts";
@@ -143,7 +143,7 @@ async function runOnce<Result extends Outcome>(
   using last = holdLastEvent(context);
   const held = AbortSignal.any([signal, turn.lost]);
   const isUnjudged = Boolean(operation.isUnjudged || operation.endsRestore || endsCluster || !writes);
-  using _verdict = openVerdict(context, { command, isUnjudged }, held);
+  using verdict = openVerdict(context, { command, isUnjudged }, held);
   try {
     await traffic?.begin(machines, held);
     const save = async (): Promise<void> => {
@@ -171,7 +171,7 @@ async function runOnce<Result extends Outcome>(
     // An `up` without changes has just compared the balancer and the records.
     if (traffic && (traffic.hasAbsences || !isWhole || outcome.kind !== "unchanged")) await traffic.end(held);
     if (context.keyring.reached.size > 0 && !endsCluster) await context.catchUp(context, held);
-    if (isDone && context.journal.hasIntended) await (await verdictOf(context))?.end(held);
+    if (isDone) await verdict.end();
     last.emit();
     // The file has passed; or the swarm is new, or has just come back.
     if (isUnshared && outcome.kind !== "failed")

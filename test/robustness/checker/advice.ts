@@ -3,11 +3,11 @@ const printed =
   /(?<=(?<!^belt): +|`|&& |\b(?:[Rr]un|then|with|or) |^ {2,})belt ((?:'[^'\n]*'|[^'\n])+?)(?=[.,;:]?$|[.,;:] |[`)]| &&| \(| {2}| (?:again|and|first|or|to)\b)/gm;
 /** A sentence about belt, or about a command, is not a command. */
 const prose =
-  / (?:a|an|cannot|could|does|has|is|it|its|lists|no|not|says|shows|the|their|them|then|was|will|would)(?: |$)/;
+  / (?:a|an|cannot|could|does|finds|has|is|it|its|lists|no|not|says|shows|the|their|them|then|was|will|would)(?: |$)/;
 
 /** The commands in belt's output, without `belt`. */
 export function printedCommands(output: string): readonly string[] {
-  const lines = [...output.matchAll(printed)].map(([, line]) => line);
+  const lines = [...output.replace(/`belt [^`]*` run by/g, "").matchAll(printed)].map(([, line]) => line);
   return [...new Set(lines.filter((line) => !prose.test(` ${line}`)))];
 }
 
