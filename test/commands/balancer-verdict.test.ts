@@ -104,6 +104,18 @@ describe("a port that dies during a deploy", () => {
     expect(world.notes().includes("failed requests after the new tasks had started")).toBe(!code);
   });
 
+  it.for([
+    [403, undefined],
+    [502, "change.harmful"],
+  ])("is named if it now answers with %i", async ([status, code]) => {
+    let isNew = () => false;
+    await using world = await open({ probePort: async () => (isNew() ? status : 200) });
+    isNew = () => JSON.stringify(world.world().services).includes("V=2");
+    const error = await errorOf(world.deploy({ environment: ["V=2"] }));
+    expect(error?.code).toBe(code);
+    expect(error?.message ?? world.notes()).toContain(`answers with status ${status} instead of 200`);
+  });
+
   it("is only mentioned if its service is scaled to 0", async () => {
     await using world = await open();
     expect(await errorOf(world.deploy({ deploy: { replicas: 0 } }))).toBeUndefined();

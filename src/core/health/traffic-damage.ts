@@ -43,8 +43,8 @@ export class TrafficWatch {
   hasEdit = false;
   /** The ports that failed a client for a while after a deploy. */
   readonly gaps = new Set<number>();
-  /** The ports that answered a client before an edit of the balancer or a deploy. */
-  #answered: readonly number[] | undefined;
+  /** What each port answered a client before an edit of the balancer or a deploy. */
+  readonly #answers = new Map<number, number | boolean>();
   /** What the command has edited, by port, even if that was taken back since. */
   readonly #edits = new Map<number, readonly string[]>();
   /** When each reason for doubt was first seen, by the clock's `elapsed`. */
@@ -61,7 +61,7 @@ export class TrafficWatch {
 
   /** The edited ports that no request could test. */
   get untested(): readonly number[] {
-    return [...this.#edits.keys()].filter((port) => !this.#answered?.includes(port));
+    return [...this.#edits.keys()].filter((port) => !this.#answers.get(port));
   }
 
   /** Tries the ports as a client, before a deploy or if the file edits the balancer. The firewalls change before the balancer does. */
@@ -71,8 +71,7 @@ export class TrafficWatch {
     const settings = (await balancerOf(this.#context))?.driver.fit?.(wanted) ?? wanted;
     this.hasEdit = differences(was.settings, settings).length + this.#formerGroups(first).length > 0;
     if (!this.hasEdit && !isDeploy) return;
-    const answers = await Promise.all(was.ports.map(({ port }) => this.#answers(was, port, signal)));
-    this.#answered = was.ports.flatMap(({ port }, index) => (answers[index] ? port : []));
+    await Promise.all(was.ports.map(async ({ port }) => this.#answers.set(port, await this.#ask(was, port, signal))));
   }
 
   async see(
@@ -102,7 +101,7 @@ export class TrafficWatch {
   async #portDamage(old: BalancerPort, both: Balancers, signal: AbortSignal): Promise<TrafficDamage | undefined> {
     const { was, is, now, isStep } = both;
     const { port } = old;
-    const [served, hasAnswered] = [targetsWith("healthy", was, port), this.#answered?.includes(port)];
+    const [served, former] = [targetsWith("healthy", was, port), this.#answers.get(port)];
     if (is.ports.every((one) => one.port !== port)) return undefined; // the plan has announced that
     // Targets that a step has taken out are judged when they are put back.
     if (isStep && !served.every((name) => is.targets.some((one) => one.name === name && one.state === "in")))
@@ -110,7 +109,7 @@ export class TrafficWatch {
     const edits = this.#editsOf(port, both);
     if (edits.length > 0) this.#edits.set(port, edits);
     const isEdited = this.#edits.has(port) && !isStep;
-    if (served.length === 0 && !hasAnswered) return undefined;
+    if (served.length === 0 && !former) return undefined;
 
     const lagMs = is.proxies ? noticeMs.haproxy : noticeMs.cloud;
     const { excuse, doubtMs = 0, isDeployed } = this.#blame(old, both, { isEdited, lagMs });
@@ -132,16 +131,21 @@ export class TrafficWatch {
       const found = finding(`has no healthy target${detail ? `: ${detail}` : ""}`);
       return { finding: found, state: mayCome ? "starting" : "failing", excuse, isFinal: isFinal && !mayCome };
     }
-    if (isEdited && hasAnswered && !(await this.#answers(is, port, signal)))
-      return { finding: finding("no longer answers requests"), state: "failing", excuse, isFinal };
     // A check that only connects passes as soon as Docker has opened the port.
-    if (isDeployed && hasAnswered && !(await this.#answers(is, port, signal))) {
-      this.gaps.add(port);
-      return {
-        finding: finding("no longer answers requests"),
-        state: publishers(now, old).length > 0 ? "starting" : "failing",
-      };
+    const answer = former && (isEdited || isDeployed) ? await this.#ask(is, port, signal) : former;
+    const status = typeof former === "number" && former < 400 ? Number(answer) : 0;
+    const worse = answer ? `answers with status ${answer} instead of ${former}` : "no longer answers requests";
+    if (former && (!answer || status >= 500)) {
+      if (isDeployed) this.gaps.add(port);
+      const mayCome = isDeployed && publishers(now, old).length > 0;
+      return { finding: finding(worse), state: mayCome ? "starting" : "failing", excuse, isFinal };
     }
+    if (status >= 400 && isProven)
+      return {
+        finding: finding(worse),
+        state: "failing",
+        excuse: "check that this is intended: belt asks for / without a login",
+      };
     const lost = targetsWith("unhealthy", is, port).filter((name) => served.includes(name));
     if (isEdited && lost.length > 0 && isProven)
       return {
@@ -209,11 +213,17 @@ export class TrafficWatch {
     return servingGroups(picture).filter((group) => !this.#context.spec.balancer?.groups.includes(group));
   }
 
-  async #answers({ hostname, addresses }: FoundBalancer, port: number, signal: AbortSignal): Promise<boolean> {
+  /** The worst answer to some requests. */
+  async #ask({ hostname, addresses }: FoundBalancer, port: number, signal: AbortSignal): Promise<number | boolean> {
     const host = hostname ?? addresses.find((one) => isIPv4(one)) ?? addresses[0];
-    for (let left = probes; left > 0; left -= 1)
-      if (host === undefined || !(await this.#context.deps.probePort?.(host, port, signal))) return false;
-    return true;
+    let worst: number | boolean = true;
+    for (let left = probes; left > 0; left -= 1) {
+      const answer = host !== undefined && (await this.#context.deps.probePort?.(host, port, signal));
+      // 400 is what an unexpected PROXY header gets, but a new release may also have begun to check the host name.
+      if (!answer || (answer === 400 && this.hasEdit)) return false;
+      if (Number(answer) > Number(worst)) worst = answer;
+    }
+    return worst;
   }
 
   #ageMs(doubt: string): number {

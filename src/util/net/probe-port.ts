@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
 
-/** Whether a web server understands a client at this port. Other protocols never pass. */
-export type ProbePort = (host: string, port: number, signal: AbortSignal) => Promise<boolean>;
+/** The HTTP status at this port, or else whether a TLS server understands a client there. Other protocols never pass. */
+export type ProbePort = (host: string, port: number, signal: AbortSignal) => Promise<number | boolean>;
 
 /** How long the server may take, in milliseconds. */
 const withinMs = 3000;
@@ -9,16 +9,17 @@ const withinMs = 3000;
 /** The alerts of a server that has read the handshake, and misses a name or a client's certificate. */
 const understood = /ALERT_(INTERNAL_ERROR|HANDSHAKE_FAILURE)|UNRECOGNIZED_NAME/;
 
-/** Tries HTTP, then TLS. Any status but 400 passes: the request names no site. */
+/** Tries HTTP, then TLS. A TLS server may answer plain HTTP with 400. */
 export const probePort: ProbePort = async (host, port, signal) => {
   const plain = connect({ host, port });
   plain.write("HEAD / HTTP/1.1\r\nHost: localhost\r\nUser-Agent: beltkit\r\nConnection: close\r\n\r\n");
-  if (/^HTTP\/\S+ (?!400)/.test(await firstOf(plain, "data", signal))) return true;
+  const [, status] = /^HTTP\/\S+ (\d{3})/.exec(await firstOf(plain, "data", signal)) ?? [];
+  if (status && status !== "400") return Number(status);
   if (plain.bytesRead === 0 && !plain.readableEnded && !plain.errored) return false; // silent
   // Nothing is sent after the handshake, so the certificate does not matter.
   const secure = (await import("node:tls")).connect({ host, port, rejectUnauthorized: false });
   const result = await firstOf(secure, "secureConnect", signal);
-  return result === "secureConnect" || understood.test(result);
+  return result === "secureConnect" || understood.test(result) || (status === "400" && 400);
 };
 
 /** The event's data or name, or an error's code; empty if neither comes. Closes the socket. */

@@ -7,9 +7,9 @@ import { probePort } from "../../../src/util/net/probe-port.ts";
 const saying = (text) => createServer((socket) => socket.on("error", () => {}).once("data", () => socket.end(text)));
 
 it.for([
-  ["has no such site", () => saying("HTTP/1.1 404 Not Found\r\n\r\n"), true],
+  ["has no such site", () => saying("HTTP/1.1 404 Not Found\r\n\r\n"), 404],
   ["speaks TLS, and has no certificate for the request", () => createTlsServer(), true],
-  ["cannot read the request", () => saying("HTTP/1.1 400 Bad Request\r\n\r\n"), false],
+  ["cannot read the request", () => saying("HTTP/1.1 400 Bad Request\r\n\r\n"), 400],
   ["hangs up", () => saying(""), false],
 ])("probes a server that %s", async ([, make, passes]) => {
   await using server = make().listen(0, "127.0.0.1");
