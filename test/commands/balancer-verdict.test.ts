@@ -119,7 +119,7 @@ describe("a port that dies during a deploy", () => {
   it("is only mentioned if its service is scaled to 0", async () => {
     await using world = await open();
     expect(await errorOf(world.deploy({ deploy: { replicas: 0 } }))).toBeUndefined();
-    expect(world.notes()).toContain("no service is meant to run behind it");
+    expect(world.notes()).toContain("no task is meant to run behind it");
   });
 });
 

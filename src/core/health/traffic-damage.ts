@@ -169,7 +169,7 @@ export class TrafficWatch {
     if (wanted.length > 0 && wanted.every(({ service }) => crashing.has(service.id) || excused.has(service.name)))
       return { excuse: "its service lacks tasks" };
     if (isEdited) return {};
-    if (versions.size > 0 && wanted.length === 0) return { excuse: "no service is meant to run behind it" };
+    if (versions.size > 0 && wanted.length === 0) return { excuse: "no task is meant to run behind it now" };
     if (wanted.some(({ service }) => service.update === "running")) return { excuse: "its service is being updated" };
     if (!spec.balancer?.ports.some(({ port, to }) => port === old.port && to === old.to))
       return { excuse: "the cluster file has other ports, which belt up applies" };

@@ -19,6 +19,6 @@ export function updateGap({ name, spec, mounts, serving, isReplaced, mayRunOn }:
   const hasRoom =
     ports.every(({ PublishMode }) => PublishMode !== "host") || (replicasOf(spec) === 1 && mayRunOn.length > 1);
   const mayOverlap = hasRoom && mounts.every(({ isReadOnly }) => isReadOnly) && !labelOf(spec, moveLabel);
-  const fix = 'If two may run at once, give it a health check, and write "order: start-first" in its update_config.';
+  const fix = 'If two may run at once, write "order: start-first" in its update_config; that relies on a health check.';
   return gap("its only task", mayOverlap ? fix : undefined);
 }
