@@ -59,7 +59,11 @@ async function asAnotherOperator(world: InWorld): Promise<void> {
 it("an engine that runs no containers blocks every later rollout until it is undone, at any time of day", async () => {
   const { world, canary, others } = await openBroken(closedWindow());
   await using _ = world;
-  const blocked = { code: "guard.unhealthy", message: expect.stringContaining(`${canary} has not been healthy`) };
+  const blocked = {
+    code: "guard.unhealthy",
+    message: expect.stringContaining(`${canary} has not been healthy`),
+    hint: expect.stringContaining("belt rollout undo"),
+  };
   await expect(restart(world, others)).rejects.toMatchObject(blocked);
   await expect(
     world.with((cluster) => cluster.machines.resize(others, { ...accepting, size: "2gb" }, signal)),
@@ -88,7 +92,8 @@ it("another operator sees a failed rollout, and is blocked by its machine", asyn
   await using _ = world;
   await asAnotherOperator(world);
   expect(await status(world)).toMatchObject({ command: "belt up", state: "failed", failed: [{ machine: canary }] });
-  await expect(restart(world, others)).rejects.toMatchObject({ code: "guard.unhealthy" });
+  const hint = expect.not.stringContaining("rollout undo"); // only the folder that made the change can
+  await expect(restart(world, others)).rejects.toMatchObject({ code: "guard.unhealthy", hint });
 });
 
 it("another operator resumes a restart that was interrupted, without the machines that are done", async () => {

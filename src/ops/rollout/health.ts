@@ -24,6 +24,7 @@ import type { MachineName, NodeId } from "../../util/names.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { changeEach, isUnfit, pausedAsUnfit, unpaused } from "../drain/move-tasks.ts";
+import { findUndoable } from "./history.ts";
 
 /** How long a container may fail to run: the engine's log collector may be a task that has yet to start. */
 const containerMs = 20_000;
@@ -315,9 +316,12 @@ export async function refuseUnhealthy(
   for (const name of suspects.filter((one) => lacking.get(one)?.unhealthy || unproven.includes(one))) {
     const machine = machines.get(name);
     const fault = machine?.state.kind === "running" && (await faultOn(context, machine, signal));
+    const back = findUndoable(context.journal.state.rollouts)?.changed.includes(name)
+      ? " To revert the change: belt rollout undo"
+      : "";
     if (fault)
       throw new BeltError("guard.unhealthy", `${name} has not been healthy since it was changed: ${fault.message}`, {
-        hint: "Repair the machine, or correct the cluster file, then run the same command again. To revert the change: belt rollout undo",
+        hint: `Repair the machine, or correct the cluster file, then run the same command again.${back}`,
       });
   }
   if (lacking.values().every(({ tasks }) => Object.keys(tasks).length === 0)) return;
