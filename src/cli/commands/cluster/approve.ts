@@ -34,7 +34,7 @@ export async function approveName(context: CliContext, call: Call, name: string,
 }
 
 /** Shows the changes to what exists that no question is about. */
-export function showUnasked(context: CliContext, { changes }: Plan): void {
+export function showUnasked(context: CliContext, { changes, swarm }: Plan): void {
   const whole = new Set(
     changes.flatMap(({ action, machine }) => (action === "create" || action === "destroy" ? machine : [])),
   );
@@ -42,7 +42,11 @@ export function showUnasked(context: CliContext, { changes }: Plan): void {
   const unasked = changes.filter(({ action, machine, resource, risk }) =>
     resource
       ? resource.id === undefined &&
-        !(isNew && risk === "none" && (resource.verb === "create" || resource.stage === "before"))
+        !(
+          isNew &&
+          (risk === "none" || swarm.kind === "none") &&
+          (resource.verb === "create" || resource.stage === "before")
+        )
       : !whole.has(machine) && action !== "restart-engine" && action !== "replace",
   );
   if (unasked.length > 0) say(context, changesText(unasked, context.io.columns).trimEnd());
