@@ -244,3 +244,12 @@ describe("the balancer's own machines", () => {
     expect(world.alerts).toEqual([expect.stringContaining("sudo systemctl disable --now nginx.service && belt up")]);
   });
 });
+
+it("says that a new balancer in front of a running service was not judged", async () => {
+  await using world = await open();
+  expect(world.notes()).not.toContain("no earlier result");
+  await world.describe(groupsOf("mg1", "node[1:2]"));
+  await world.up(true);
+  expect(await world.edit()).toBeUndefined();
+  expect(world.notes()).toContain("test port 80 of the balancer yourself: belt has no earlier result");
+});

@@ -57,7 +57,9 @@ describe("a moved task that exits after a second", () => {
     ["rm", (one) => one.machines.remove(["node1"], accepting, signal)],
     ["upgrade engine", (one) => one.machines.upgrade(["node1"], { ...accepting, what: "engine" }, signal)],
   ])("fails %s, which opens the node again and leaves its machine alone", async ([command, run]) => {
-    await using world = await open();
+    // The scheduler prefers the emptiest node. Among equals, the order in which they joined would decide.
+    const others = ["node2", "node3"].map((on) => ({ on, service: "web" }));
+    await using world = await open([{ on: "node1", service: "api", constraints: onWorkers }, ...others]);
     world.crash("api", ["node2", "node3"]);
     const { code, message } = await errorOf(world.with(run));
     expect(code, message).toBe("change.harmful");

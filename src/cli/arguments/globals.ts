@@ -80,17 +80,18 @@ export interface Leading {
   readonly wantsVersion: boolean;
 }
 
-/** Every option that may come before the command. */
-export const leadingOptions: readonly OptionSpec[] = [
-  ...globalOptions,
+/** The options that every command takes, and that its help leaves out. */
+export const unlistedOptions: readonly OptionSpec[] = [
   trustOption,
   trustFolderOption,
   answerTimeoutOption,
   lockWaitOption,
   allowOutageOption,
   ...logOptions,
-  hostOption,
 ];
+
+/** Every option that may come before the command. */
+export const leadingOptions: readonly OptionSpec[] = [...globalOptions, ...unlistedOptions, hostOption];
 
 const namesOf = ({ flags }: OptionSpec): readonly string[] => flags.match(/-[\w-]+/g) ?? [];
 const plain = leadingOptions.filter(({ flags }) => !flags.includes("<")).flatMap(namesOf);

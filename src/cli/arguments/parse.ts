@@ -7,16 +7,7 @@ import type { Globals } from "../context.ts";
 import type { Level } from "../log/levels.ts";
 import type { Entry } from "../program.ts";
 import { explainedTerm, helpWidth, joinWords } from "../render/wrap.ts";
-import {
-  allowOutageOption,
-  answerTimeoutOption,
-  globalOptions,
-  lockWaitOption,
-  logOptions,
-  optionsWithValue,
-  trustFolderOption,
-  trustOption,
-} from "./globals.ts";
+import { globalOptions, optionsWithValue, unlistedOptions } from "./globals.ts";
 import { listed, membersSection } from "./main-help.ts";
 
 /** One parsed command line: either help to print, or a call. */
@@ -141,15 +132,7 @@ function buildCommand(entry: Entry, definition: CliCommand, columns: number | un
   for (const spec of globalOptions) {
     if (!spec.flags.includes("--help")) command.addOption(globalOptionOf(spec, definition));
   }
-  for (const spec of [
-    trustOption,
-    trustFolderOption,
-    answerTimeoutOption,
-    lockWaitOption,
-    allowOutageOption,
-    ...logOptions,
-  ])
-    command.addOption(optionOf(spec).hideHelp());
+  for (const spec of unlistedOptions) command.addOption(optionOf(spec).hideHelp());
   const sections = [
     membersSection(entry.name, width),
     `Examples:\n${listed(definition.examples, columns)}`,

@@ -64,6 +64,20 @@ export class TrafficWatch {
     return [...this.#edits.keys()].filter((port) => !this.#answers.get(port));
   }
 
+  /** The served ports that could not be judged: the balancer is new, or has neither answered a request nor reported any health. */
+  unjudged(before: Picture, now: Picture): readonly number[] {
+    const [was, is] = [before.balancer, now.balancer];
+    const isBlind = (port: number): boolean =>
+      was?.kind === "found" &&
+      targetsWith("healthy", was, port).length + targetsWith("unhealthy", was, port).length === 0;
+    return (is?.kind === "found" ? (is.settings?.ports ?? []) : [])
+      .filter((one) => publishers(before, one).length > 0)
+      .map(({ port }) => port)
+      .filter(
+        (port) => was?.kind === "missing" || (!this.hasEdit && this.#answers.get(port) === false && isBlind(port)),
+      );
+  }
+
   /** Tries the ports as a client, before a deploy or if the file edits the balancer. The firewalls change before the balancer does. */
   async begin(first: Picture, isDeploy: boolean, signal: AbortSignal): Promise<void> {
     const [was, wanted] = [first.balancer, this.#context.spec.balancer];

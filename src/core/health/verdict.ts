@@ -123,7 +123,10 @@ export class ChangeVerdict {
       this.#note(
         `port ${port} of the balancer failed requests after the new tasks had started; with a health check, an update waits for each task`,
       );
-    if (before.services.error) this.#note(`the services were not checked: ${before.services.error}`);
+    for (const port of this.#traffic?.unjudged(before, now) ?? [])
+      this.#note(`test port ${port} of the balancer yourself: belt has no earlier result to compare it with`);
+    const unseen = before.services.error ?? before.observed.swarmError;
+    if (unseen) this.#note(`the services were not checked: ${unseen}`);
     const wereShort = new Set(before.services.judged.filter(isShort).map(({ service }) => service.id));
     const still = now.services.judged.flatMap((one) =>
       isShort(one) && wereShort.has(one.service.id) && !this.#mentioned.has(one.service.name) ? one.service : [],

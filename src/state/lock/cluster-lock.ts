@@ -144,9 +144,9 @@ export class ClusterLock implements Lock {
     this.#seenVersion = free.swarm.version;
   }
 
-  /** Whether a manager has answered this command. */
+  /** Whether a manager has answered this command, even if the lease could not be written. */
   get hasManager(): boolean {
-    return this.#client !== undefined;
+    return this.#seenVersion !== undefined;
   }
 
   /** Forgets the swarm, which is about to be removed or switched off: there is nothing to release in it. */
