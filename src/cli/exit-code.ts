@@ -32,7 +32,7 @@ export const exitMeanings: readonly {
   {
     code: exitCodes.unhealthy,
     means:
-      "a manager does not answer, a node is not ready, or a machine has not joined; with --check, anything is wrong",
+      "a manager does not answer, a node is not ready, or a machine has not joined; with --check, anything is broken or overdue",
     commands: ["status"],
   },
   { code: exitCodes.unhealthy, means: "no watcher is running", commands: ["watch status"] },

@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import "../../src/core/health/traffic-damage.ts"; // virtual time does not wait for code that is being loaded
 import "../../src/core/resources/haproxy/index.ts";
 import "../../src/ops/apply/only-firewalls.ts";
+import { BeltError } from "../../src/util/errors.ts";
 import { accepting, groupsOf, openInWorld } from "../support/in-world.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import { openWatched } from "../support/watched-world.ts";
@@ -55,6 +56,20 @@ describe("an edit of the balancer", () => {
     expect(error.message).toContain("has mended it");
     expect(world.world().balancer).toEqual(expect.objectContaining({ ports, proxyProtocol }));
     expect(world.world().machines).toHaveProperty("node2");
+  });
+
+  it.for([
+    ["proxyProtocol: true", "gives no HTTP or TLS answer"],
+    ["check: { path: /missing }", "has no healthy target"],
+  ])("to %s that was interrupted before its verdict is reported by the next up", async ([setting, fault]) => {
+    await using world = await open();
+    await world.describe(fileOf(`ports: [80], ${setting}`));
+    const user = new AbortController();
+    world.wait(10_000).then(() => user.abort(new BeltError("interrupted", "interrupted")));
+    await expect(world.with((one) => one.up(accepting, user.signal))).rejects.toMatchObject({ code: "interrupted" });
+    await world.wait(30_000);
+    await world.up();
+    expect(world.notes()).toContain(`port 80 of the balancer ${fault}. An interrupted command`);
   });
 
   it("of its groups is taken back if the new targets pass their checks, and answer no client", async () => {

@@ -1,4 +1,5 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
+import { PictureSource } from "../../src/core/health/picture-source.ts";
 import "../../src/core/health/last-change.ts"; // virtual time does not wait for code that is being loaded
 import { accepting, groupsOf, openInWorld } from "../support/in-world.ts";
 import { memoryStore } from "../support/memory-store.ts";
@@ -24,6 +25,8 @@ async function open(
   return {
     ...world,
     node,
+    swarm,
+    changeSwarm: change,
     /** The service's tasks on these machines exit after a while. */
     crash: (service, names, runMs = 1000) =>
       change({
@@ -196,6 +199,34 @@ describe("no command fails for", () => {
     expect(await errorOf(world.evacuate())).toBeUndefined();
     expect(world.notes()).toContain(text);
   });
+});
+
+it("removes no machine whose drain could not be judged, unless an outage is allowed", async () => {
+  for (const allowOutage of [false, true]) {
+    await using world = await open(undefined, { allowOutage });
+    const { baseline } = PictureSource.prototype;
+    using _ = vi.spyOn(PictureSource.prototype, "baseline").mockImplementation(async function (...given) {
+      return { ...(await baseline.apply(this, given)), services: { judged: [], tasks: new Map(), error: "no answer" } };
+    });
+    const error = await errorOf(world.with((one) => one.machines.remove(["node1"], accepting, signal)));
+    expect([error?.code, "node1" in world.world().machines]).toEqual(
+      allowOutage ? [undefined, false] : ["guard.unhealthy", true],
+    );
+  }
+});
+
+it("names the missing tasks after another folder's command was killed", async () => {
+  await using world = await open();
+  world.crash("api", ["node1", "node2", "node3"], 0);
+  let labels = null;
+  world.watch(() => {
+    if (!labels && JSON.stringify(world.swarm().labels).includes("beatMs")) labels = world.swarm().labels;
+  });
+  await world.evacuate(true);
+  world.changeSwarm({ labels });
+  await world.wait(600_000);
+  await world.up();
+  expect(world.notes()).toContain("tasks of api are missing. An interrupted command");
 });
 
 it("a command without changes takes no picture", async () => {

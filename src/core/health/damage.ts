@@ -11,6 +11,8 @@ export interface Damage {
   readonly finding: Finding;
   /** `unproven` works, but not for long enough. `starting` is on its way. `failing` has failed, and gets only a short grace. */
   readonly state: "unproven" | "starting" | "failing";
+  /** How soon it may be proven, in milliseconds. */
+  readonly provenInMs?: number;
   /** Why it does not count against the command. */
   readonly excuse?: string | undefined;
 }

@@ -39,6 +39,12 @@ export class PictureSource {
     return await takePicture(context, observed, known, signal);
   }
 
+  /** A picture to compare later ones with. It gets a second try, because an election may begin between its requests. */
+  async baseline(withSwarm: boolean, signal: AbortSignal): Promise<Picture> {
+    const first = await this.take(withSwarm, signal);
+    return first.services.error ? await this.take(withSwarm, signal) : first;
+  }
+
   async records(maxAgeMs: number, signal: AbortSignal): Promise<Picture["records"]> {
     const { dns } = this.#context.spec;
     return dns && (await import("./records.ts")).recordsStatus(this.#context, dns, maxAgeMs, signal);

@@ -92,6 +92,8 @@ export async function awaitRecovery(
   const what = (): string => damageText(last.damages) || `services must stay up for ${holdMs / 1000} s`;
   const monitorMs = Math.max(steadyMs, ...before.services.judged.map(({ service }) => service.goal.monitorMs ?? 0));
   const ms = recovery.ms ?? recoveryMs + holdMs + Math.max(holdMs, Math.min(monitorMs, longestMonitorMs));
-  await poll(deps, { ms, everyMs: before.balancer || holdMs > 0 ? 1000 : 500, what }, signal, isDecided);
+  const pauseMs = before.balancer || holdMs > 0 ? 1000 : 500;
+  const everyMs = (): number => Math.min(pauseMs, ...last.damages.flatMap(({ provenInMs }) => provenInMs ?? []));
+  await poll(deps, { ms, everyMs, what }, signal, isDecided);
   return last;
 }

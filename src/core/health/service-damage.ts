@@ -77,7 +77,11 @@ export class ServiceWatch {
       const fix = belt("ps", name);
       if (slotsIn([...running, ...finished]) >= should) {
         const message = `the new tasks of ${name} have not stayed up for ${watchMs / 1000} s`;
-        return [{ finding: warning("services.short", name, message, fix), state: "unproven", excuse, lack }];
+        const agesMs = running.flatMap((task) => (oldIds.has(task.id) ? [] : this.#ageMs(task, now, elapsedMs)));
+        const provenInMs = watchMs - Math.min(...agesMs);
+        return [
+          { finding: warning("services.short", name, message, fix), state: "unproven", provenInMs, excuse, lack },
+        ];
       }
       const known = idsOf(before.services.tasks.get(id) ?? []);
       const isFailing = isUnplaced || judged.state === "stuck" || judged.failures.some((task) => !known.has(task.id));

@@ -78,6 +78,21 @@ export class TrafficWatch {
       );
   }
 
+  /** What is wrong with the ports, judged without an earlier picture. */
+  async deadPorts(now: Picture, signal: AbortSignal): Promise<readonly string[]> {
+    const is = now.balancer;
+    if (is?.kind !== "found") return [];
+    const faults = (is.settings?.ports ?? []).map(async (one) => {
+      const subject = `port ${one.port} of the balancer`;
+      if (targetsWith("healthy", is, one.port).length === 0 && targetsWith("unhealthy", is, one.port).length > 0)
+        return `${subject} has no healthy target`;
+      const answer = publishers(now, one).length === 0 || (await this.#ask(is, one.port, signal));
+      if (answer === 400 || Number(answer) >= 500) return `${subject} answers with status ${answer}`;
+      return answer ? [] : `${subject} gives no HTTP or TLS answer`;
+    });
+    return (await Promise.all(faults)).flat();
+  }
+
   /** Tries the ports as a client, before a deploy or if the file edits the balancer. The firewalls change before the balancer does. */
   async begin(first: Picture, isDeploy: boolean, signal: AbortSignal): Promise<void> {
     const [was, wanted] = [first.balancer, this.#context.spec.balancer];

@@ -25,6 +25,7 @@ export function openVerdict(
   const { journal } = context;
   const load = once(async () => new (await import("./verdict.ts")).ChangeVerdict(context, command));
   let verdict: ChangeVerdict | undefined;
+  const hadOpenWork = journal.state.open.length > 0;
   underWay.set(journal, load);
   journal.beforeIntent = async (intent) => {
     if (harmless.has(intent.operation)) return;
@@ -33,7 +34,10 @@ export function openVerdict(
     verdict.changes.add(intent);
   };
   return {
-    end: async () => await verdict?.end(signal),
+    end: async () => {
+      await verdict?.end(signal);
+      if (!isUnjudged && (hadOpenWork || context.lock.wasAbandoned)) await (await load()).reviewInterrupted(signal);
+    },
     [Symbol.dispose]: () => {
       underWay.delete(journal);
       journal.beforeIntent = undefined;

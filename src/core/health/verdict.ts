@@ -44,7 +44,7 @@ export class ChangeVerdict {
 
   async #first(signal: AbortSignal): Promise<Picture> {
     const [picture, records] = await Promise.all([
-      this.pictures.take(this.#context.lock.hasManager, signal),
+      this.pictures.baseline(this.#context.lock.hasManager, signal),
       this.pictures.records(0, signal),
     ]);
     if (picture.balancer || records)
@@ -81,6 +81,11 @@ export class ChangeVerdict {
   async requireMoved(signal: AbortSignal, before?: Picture): Promise<void> {
     const first = await this.#before;
     if (!first || this.#isOutageAllowed) return;
+    const { error } = (before ?? first).services;
+    if (error !== undefined)
+      throw new BeltError("guard.unhealthy", `belt cannot tell whether the drain has harmed a service: ${error}`, {
+        hint: "The node stays in the swarm, drained. Check with belt status, then run the same command with --allow-outage.",
+      });
     await this.#turns.run(() => this.#require({ before: before ?? first, stage: "drained" }, signal));
   }
 
@@ -133,6 +138,20 @@ export class ChangeVerdict {
     );
     if (still.length > 0)
       this.#note(`${serviceNames(still)} already lacked tasks before this command; to see why: belt status`);
+  }
+
+  /** Names what is broken after an interrupted command, whose first picture is lost. Without that, there is no evidence for blame. */
+  async reviewInterrupted(signal: AbortSignal): Promise<void> {
+    if (!this.#context.lock.hasManager || (this.#before && !(await this.#before))) return;
+    const now = await this.pictures.take(true, signal);
+    const traffic = now.balancer && new (await import("./traffic-damage.ts")).TrafficWatch(this.#context);
+    const short = now.services.judged.filter(isShort).map(({ service }) => service);
+    const faults = [
+      ...(short.length > 0 ? [`tasks of ${serviceNames(short)} are missing`] : []),
+      ...((await traffic?.deadPorts(now, signal)) ?? []),
+    ];
+    if (faults.length > 0)
+      this.#note(`${faults.join("; ")}. An interrupted command never checked its changes; for details: belt status`);
   }
 
   /** After one failure, nothing passes: the nodes that were opened again have tasks. */

@@ -163,8 +163,7 @@ export async function readBaseline(
 ): Promise<Baseline | undefined> {
   const verdict = await verdictOf(context);
   if (!verdict) return undefined;
-  let before = await verdict.pictures.take(hasNodes, signal);
-  if (before.services.error) before = await verdict.pictures.take(hasNodes, signal); // an election may have begun in between
+  const before = await verdict.pictures.baseline(hasNodes, signal);
   const why = hasNodes && whyUnseen(before);
   if (why) throw noManager(why, "");
   const { judged } = before.services;

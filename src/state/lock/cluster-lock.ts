@@ -49,6 +49,11 @@ export class HeldLock {
     return this.#lock?.hasManager ?? false;
   }
 
+  /** See {@link ClusterLock.wasAbandoned}. */
+  get wasAbandoned(): boolean {
+    return this.#lock?.wasAbandoned ?? false;
+  }
+
   /** See {@link ClusterLock.meet}. */
   async meet(manager: ManagerApi, signal: AbortSignal, swarm?: SwarmObject): Promise<void> {
     await this.#lock?.meet(manager, signal, swarm);
@@ -94,6 +99,8 @@ export class ClusterLock implements Lock {
   readonly number: number;
   readonly holder: Holder;
   readonly lost: AbortSignal;
+  /** Whether the swarm had the lease of a command that ended after its first change without releasing it. */
+  wasAbandoned = false;
   readonly #local: Lock;
   readonly #requester: LockRequester;
   readonly #ended = new AbortController();
@@ -142,6 +149,7 @@ export class ClusterLock implements Lock {
     if (!isFirst) return;
     const free = await this.#requireFree(manager, swarm ? lockIn(swarm) : await readSwarmLock(manager, signal), signal);
     this.#seenVersion = free.swarm.version;
+    this.wasAbandoned ||= free.holder !== undefined && free.holder.owner !== this.#own.owner;
   }
 
   /** Whether a manager has answered this command, even if the lease could not be written. */

@@ -10,7 +10,7 @@ export interface Waiter {
 /** A wait. Its `what` says what is still missing, such as "node1 did not join", in progress notes and in the error. */
 export interface Wait extends Deadline {
   /** The pause between checks; by default it grows from 10 ms to 1 s. */
-  readonly everyMs?: number;
+  readonly everyMs?: number | (() => number);
   /** The errors of a check that only mean "not yet"; by default, none. */
   readonly retryIf?: (error: unknown) => boolean;
 }
@@ -55,7 +55,8 @@ function repeat<T>(waiter: Waiter, wait: Wait, endMs: number, signal: AbortSigna
       }
       const leftMs = endMs - clock.elapsed();
       if (leftMs <= 0) return undefined;
-      await clock.sleep(Math.min(wait.everyMs ?? growingPausesMs[round] ?? longestPauseMs, leftMs), signal);
+      const everyMs = typeof wait.everyMs === "function" ? wait.everyMs() : wait.everyMs;
+      await clock.sleep(Math.min(everyMs ?? growingPausesMs[round] ?? longestPauseMs, leftMs), signal);
     }
   });
 }

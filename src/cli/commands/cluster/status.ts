@@ -39,7 +39,7 @@ export const status: CliCommand = {
   options: [
     {
       flags: "--check",
-      summary: "Read the disks of all nodes too, and exit with 6 if anything is wrong or does not answer",
+      summary: "Read the disks of all nodes too, and exit with 6 if anything is broken, overdue or silent",
       excludes: ["--wait"],
     },
     {
