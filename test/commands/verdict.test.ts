@@ -147,15 +147,37 @@ it("names the command that gives a service's only node its role back", async () 
   expect(await world.conditions()).toEqual([]);
 });
 
-it("says that a label has sent a service away from its data", async () => {
-  await using world = await open([
-    { on: "node1", service: "db", volumes: ["rows"], constraints: ["node.labels.old!=yes"] },
-  ]);
-  await world.with((one) =>
-    one.nodes.change(["node1"], { change: { kind: "label", set: { old: "yes" }, drop: [] } }, signal),
-  );
-  expect(world.notes()).toMatch(/db has moved to \w+, but its data has stayed on node1/);
-  expect(await world.conditions()).toMatchObject([{ code: "backup.volumes-unset", kind: "warning" }]);
+describe("a change that would send a service away from its data", () => {
+  const db = { on: "node1", service: "db", volumes: ["rows"], constraints: ["node.labels.old!=yes", ...onWorkers] };
+  const label = { kind: "label", set: { old: "yes" }, drop: [] };
+  const apply = (world, change, options = {}) =>
+    world.with((one) => one.nodes.change(["node1"], { ...accepting, change, ...options }, signal));
+
+  it.for([label, { kind: "promote" }])("is refused for $kind, unless the loss is allowed", async (change) => {
+    await using world = await open([db], {}, groupsOf("mg[1:2]", "node[1:3]"));
+    expect((await errorOf(apply(world, change))).message).toMatch(
+      /^db would no longer fit on node1, and could start on node\[2:3] without volume rows/,
+    );
+    expect(world.news()).toEqual([]);
+    await apply(world, change, { allowDataLoss: true });
+    expect(world.notes()).toMatch(/db has moved to \w+, but its data has stayed on node1/);
+    expect(await world.conditions()).toMatchObject([{ code: "backup.volumes-unset", kind: "warning" }]);
+  });
+
+  it("is refused by up", async () => {
+    await using world = await open([{ ...db, constraints: ["node.labels.old!=yes"] }]);
+    await world.describe(groupsOf("mg1", "node[1:3]").replace("role: worker", 'role: worker, labels: { old: "yes" }'));
+    expect((await errorOf(world.up())).message).toContain("could start on mg1 without volume rows");
+  });
+
+  it("passes if the next node has a copy", async () => {
+    await using world = await open(
+      [db, { on: "node2", service: "copier", volumes: ["rows"] }],
+      {},
+      groupsOf("mg1", "node[1:2]"),
+    );
+    expect(await errorOf(apply(world, label))).toBeUndefined();
+  });
 });
 
 it("a task that fits on no other node ends as announced", async () => {

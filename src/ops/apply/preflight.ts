@@ -1,5 +1,6 @@
 import { rolloutOf } from "../../config/types.ts";
 import { type ClusterContext, emit, requireFresh } from "../../core/context.ts";
+import { nodeToBe } from "../../core/data/homes.ts";
 import { optionsOf } from "../../core/desired.ts";
 import { namesakes, secondOfName } from "../../core/machines/name-conflicts.ts";
 import { guardPrice } from "../../core/machines/price.ts";
@@ -31,6 +32,7 @@ import { readTextIfThere } from "../../util/fs/files.ts";
 import { mostOpenFiles } from "../../util/process/liveness.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardVolumes } from "../drain/data-guard.ts";
+import { guardEvictions } from "../drain/evictions.ts";
 import { guardNewManagers } from "../membership/engine-guard.ts";
 import { secondSwarm } from "../membership/mark-rebuilt.ts";
 import { takenPools } from "../membership/swarm-pools.ts";
@@ -38,6 +40,7 @@ import { refuseUnhealthy } from "../rollout/health.ts";
 import { closedWindow, requireWindow, rollOrder, withinLimit } from "../rollout/order.ts";
 import { rolloutStatus, unprovenElsewhere } from "../rollout/status.ts";
 import { guardRemoval } from "../volumes/guard-removal.ts";
+import { nodesAhead } from "./services-ahead.ts";
 
 /** The input of the checks: the desired and the observed state, the planned changes, and the guards that the user overrode. */
 export interface Subject extends Proposal {
@@ -73,6 +76,7 @@ const preflight: readonly Check[] = [
   removalsKeepData,
   restartsKeepData,
   drainsKeepData,
+  labelsKeepData,
   poolsAreFree,
   bridgesAreFree,
   ({ context, observed }) => refuse(strandedManagers(context.spec, observed)),
@@ -297,6 +301,14 @@ async function drainsKeepData(subject: Subject, signal: AbortSignal): Promise<vo
     approval,
     signal,
   );
+}
+
+async function labelsKeepData(subject: Subject, signal: AbortSignal): Promise<void> {
+  const { context, observed, changes, approval } = subject;
+  if (namesWith(changes, "label", "promote", "demote").size === 0) return;
+  const { changed, joining } = nodesAhead(context, subject);
+  const coming = joining.map((machine) => nodeToBe(machine, observed.nodes));
+  await guardEvictions(context, { observed, changed, joining: coming }, approval, signal);
 }
 
 async function poolsAreFree({ context, observed }: Subject, signal: AbortSignal): Promise<void> {

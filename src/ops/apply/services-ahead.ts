@@ -1,4 +1,4 @@
-import { isNodeSpec } from "../../config/types.ts";
+import { isNodeSpec, type NodeSpec } from "../../config/types.ts";
 import type { ClusterContext } from "../../core/context.ts";
 import { observedManagers } from "../../core/observe/manager-client.ts";
 import type { Observed } from "../../core/observe/observed.ts";
@@ -27,19 +27,8 @@ export async function shortagesAhead(
   );
   const relabelled = namesWith(changes, "label", "promote", "demote");
   if (leaving.size + relabelled.size === 0) return { changes, findings: [] };
-  const desired = new Map(context.spec.machines.filter(isNodeSpec).map((one) => [one.name, one]));
-  const started = namesWith(changes, "start");
-  const updated = relabelled.union(started).union(namesWith(changes, "availability"));
-  const changed = observed.machines.flatMap(({ name, node }): readonly PlacementNode[] => {
-    const wish = desired.get(name);
-    if (!node || !wish || !updated.has(name)) return [];
-    const kept = Object.entries(node.labels).filter(([key]) => !keysToDrop(wish, node).includes(key));
-    const labels = { ...Object.fromEntries(kept), ...wish.labels };
-    const availability = availabilityToSet(wish, node) ?? node.availability;
-    return [{ ...node, labels, availability, role: wish.role, status: started.has(name) ? "ready" : node.status }];
-  });
   const targets = observed.machines.filter(({ name }) => leaving.has(name));
-  const joining = [...namesWith(changes, "join")].flatMap((name) => desired.get(name) ?? []);
+  const { changed, joining } = nodesAhead(context, { changes, observed });
   const shortages = await serviceShortages(context, { observed, targets, joining, changed, copyVolumes }, signal);
   const hosts = new Set(shortages.flatMap(({ nodes }) => nodes));
   const losing = new Set(observed.machines.flatMap(({ name, node }) => (node && hosts.has(node.hostname) ? name : [])));
@@ -49,6 +38,26 @@ export async function shortagesAhead(
     changes: changes.map((change) => (evicts(change) ? { ...change, risk: "moves-work" } : change)),
     findings: shortages.map(({ service, says }) => warning("services.short", service, `the service ${says}`)),
   };
+}
+
+/** The nodes whose entries a plan changes, as they will be, and the machines that it joins. Pure. */
+export function nodesAhead(
+  context: Pick<ClusterContext, "spec">,
+  { changes, observed }: Pick<Proposal, "changes" | "observed">,
+): { readonly changed: readonly PlacementNode[]; readonly joining: readonly NodeSpec[] } {
+  const desired = new Map(context.spec.machines.filter(isNodeSpec).map((one) => [one.name, one]));
+  const started = namesWith(changes, "start");
+  const updated = namesWith(changes, "label", "promote", "demote", "start", "availability");
+  const changed = observed.machines.flatMap(({ name, node }): readonly PlacementNode[] => {
+    const wish = desired.get(name);
+    if (!node || !wish || !updated.has(name)) return [];
+    const kept = Object.entries(node.labels).filter(([key]) => !keysToDrop(wish, node).includes(key));
+    const labels = { ...Object.fromEntries(kept), ...wish.labels };
+    const availability = availabilityToSet(wish, node) ?? node.availability;
+    return [{ ...node, labels, availability, role: wish.role, status: started.has(name) ? "ready" : node.status }];
+  });
+  const joining = [...namesWith(changes, "join")].flatMap((name) => desired.get(name) ?? []);
+  return { changed, joining };
 }
 
 /** The services whose own spec `up` gives back. Without `always`, a manager is asked only if a command is known to be unfinished. */

@@ -197,7 +197,12 @@ function keepersOf({ node, data, unknown }: Risk, { services, tasks }: SwarmWork
   return services.filter((service) => there.has(service.id) && mayKeepData(service)).map(({ id }) => id);
 }
 
-async function managerOf(context: SwarmContext, observed: Observed, signal: AbortSignal): Promise<Manager | undefined> {
+/** The managers of an observation; `undefined` if none answers. */
+export async function managerOf(
+  context: SwarmContext,
+  observed: Observed,
+  signal: AbortSignal,
+): Promise<Manager | undefined> {
   const answer = observed.nodes && (await querySwarm(context, machinesIn(observed), signal));
   return answer?.kind === "answered" ? managersVia(context, answer) : undefined;
 }

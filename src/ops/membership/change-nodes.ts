@@ -18,6 +18,7 @@ import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Operation } from "../../state/journal/records.ts";
 import type { Outcome } from "../../state/result.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
 import { isManager, isMember } from "../../swarm/members.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
@@ -25,6 +26,7 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import { bringBackOn } from "../drain/bring-back.ts";
 import { untilIdle } from "../drain/drain.ts";
 import { activated, drainedByHand, emptyNodes } from "../drain/empty.ts";
+import { guardEvictions } from "../drain/evictions.ts";
 import { changeEach } from "../drain/move-tasks.ts";
 import { restoreSpecsFor } from "../drain/service-specs.ts";
 import { guardNewManagers } from "./engine-guard.ts";
@@ -57,6 +59,8 @@ export async function changeNodes(context: LiveCluster, request: ChangeNodes, si
     request,
     signal,
   );
+  const changed = targets.flatMap(({ node }) => (node && relabelled(node, request.change)) ?? []);
+  await guardEvictions(context, { observed, changed }, request, signal);
   const results = new RunResults(context);
   const done = await changeOneByOne(
     context,
@@ -74,6 +78,15 @@ export async function changeNodes(context: LiveCluster, request: ChangeNodes, si
     done.map(({ machine }) => machine),
     resumeCommand,
   );
+}
+
+/** A node as it is after a change of its labels or its role; `undefined` for other changes. */
+function relabelled(node: SwarmNode, change: NodeChange): SwarmNode | undefined {
+  if (change.kind === "promote" || change.kind === "demote")
+    return { ...node, role: change.kind === "promote" ? "manager" : "worker" };
+  if (change.kind !== "label") return undefined;
+  const kept = Object.entries(node.labels).filter(([key]) => !change.drop.includes(key));
+  return { ...node, labels: { ...Object.fromEntries(kept), ...change.set } };
 }
 
 /** A change, and the machines as they were last listed: a manager among them is asked. */
@@ -209,12 +222,11 @@ export async function promote(
 
 async function setLabels(
   { manager, node: before }: NodeAtHand,
-  { set, drop }: Extract<NodeChange, { kind: "label" }>,
+  change: NodeChange,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
   const node = await nodeNow(manager, before, signal);
-  const kept = Object.entries(node.labels).filter(([key]) => !drop.includes(key));
-  const labels = { ...Object.fromEntries(kept), ...set };
+  const { labels } = relabelled(node, change) ?? node;
   const same = Object.keys(labels).length === Object.keys(node.labels).length;
   if (same && Object.entries(labels).every(([key, value]) => node.labels[key] === value))
     return { effect: "unchanged" };

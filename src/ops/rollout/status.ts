@@ -25,6 +25,7 @@ import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { SwarmNode, SwarmObject } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { askToPause } from "../../swarm/swarm-lock.ts";
+import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { findUndoable, type Undoable } from "./history.ts";
@@ -64,6 +65,8 @@ const rolling = new Set([
 
 /** The label of the swarm with its last rollout, for operators who lack the journal that has it. */
 const rolloutLabel = "belt.rollout";
+
+const electionWaitMs = 30_000;
 
 const names = z.array(z.string());
 const publishedSchema = z.object({
@@ -129,10 +132,15 @@ export async function publishRollout(
 ): Promise<void> {
   const rollout = lastRollout(context.journal.state.rollouts);
   const publish = async (): Promise<void> => {
-    const answer = await querySoon(context, signal);
+    let answer = await querySoon(context, signal);
+    // An election must not hide the end of a rollout: other operators would take its last machine for unproven.
+    if (!answer && rollout && !isOpen(rollout) && context.lock.hasManager) {
+      const wait = { ms: electionWaitMs, everyMs: 1000, what: "no manager has recorded the end of the rollout" };
+      answer = await poll(context.deps, wait, signal, () => querySoon(context, signal));
+    }
     if (!answer || publishedElsewhere(context, answer.swarm)) return;
-    const { engine } = answer.by;
-    await context.lock.meet(managersVia(context, answer), signal, answer.swarm);
+    const managers = managersVia(context, answer);
+    await context.lock.meet(managers, signal, answer.swarm);
     await context.lock.assertHeld();
     const waits = (name: string): boolean => !starting.includes(name);
     const value =
@@ -145,11 +153,11 @@ export async function publishRollout(
         pause: rollout.stop?.kind === "paused" && starting.length === 0 ? rollout.stop : undefined,
       });
     await despiteConflicts(async () => {
-      const { labels, version } = await engine.swarm.inspect(signal);
+      const { labels, version } = await managers.swarm.inspect(signal);
       const { [rolloutLabel]: before, ...others } = labels;
       const text = value && JSON.stringify(value);
       if (text !== before)
-        await engine.swarm.setLabels(text ? { ...others, [rolloutLabel]: text } : others, version, signal);
+        await managers.swarm.setLabels(text ? { ...others, [rolloutLabel]: text } : others, version, signal);
     });
   };
   if (starting.length === 0) await context.journal.storeRollouts().catch(() => {}); // or else the next command does

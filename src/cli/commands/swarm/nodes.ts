@@ -122,7 +122,7 @@ export const swarmLabel: CliCommand = {
   usage: "<range...>",
   details:
     "After the machines, key=value sets a label, and key- removes it. Labels that start with belt. are reserved. belt up keeps these labels, but they are not written to the cluster file: for a whole group, set labels there. belt inspect shows a node's labels.",
-  options: [dryRun],
+  options: [dryRun, allowDataLoss],
   examples: [
     ["belt swarm label 'node[1:2]' disk=ssd", "Two nodes"],
     ["belt swarm label node1 disk-", "Remove it again"],
@@ -140,7 +140,11 @@ export const swarmLabel: CliCommand = {
       would: "change the labels of",
       run: async (cluster, names) => {
         const already = `${subject(names, "already has", "already have")} these labels`;
-        const outcome = await cluster.nodes.change(names, { change }, context.signal);
+        const outcome = await cluster.nodes.change(
+          names,
+          { change, allowDataLoss: call.flag("--allow-data-loss") },
+          context.signal,
+        );
         return { ...summary(outcome, "Labeled", names, already), next: `belt inspect ${quotedNames(names)}` };
       },
     });
@@ -162,7 +166,7 @@ function nodeCommand({ kind, doing, done, already, guard, moves = false, ...help
   return {
     ...help,
     usage: "<range...>",
-    options: [dryRun, ...(moves ? [allowDataLoss] : []), ...(kind === "promote" ? [allowBadEngine] : [])],
+    options: [dryRun, ...(kind === "activate" ? [] : [allowDataLoss]), ...(kind === "promote" ? [allowBadEngine] : [])],
     examples: [[`belt swarm ${kind} node2`, "One node"]],
     json: "lines",
     completes: "machines",
@@ -180,7 +184,8 @@ function nodeCommand({ kind, doing, done, already, guard, moves = false, ...help
             context.globals.dryRun && moves && names.length > 1 && (await planForNodes(cluster, names, context.signal));
           if (plan) await refuseLeavingData(call, plan);
           const engine = kind === "promote" && { allowBadEngine: call.flag("--allow-bad-engine") };
-          const options = { ...(moves && agreed(call)), ...engine, ...accepted, change: { kind } };
+          const data = kind !== "activate" && { allowDataLoss: call.flag("--allow-data-loss") };
+          const options = { ...(moves && agreed(call)), ...data, ...engine, ...accepted, change: { kind } };
           return summary(
             await cluster.nodes.change(names, options, context.signal),
             done,

@@ -1,0 +1,73 @@
+import type { LiveCluster } from "../../core/context.ts";
+import { describeHolding, type Holding, keepsData, mayKeepData } from "../../core/data/holdings.ts";
+import { dataOn, type FoundData, maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
+import type { Observed } from "../../core/observe/observed.ts";
+import type { Overrides } from "../../core/run/overrides.ts";
+import type { SwarmService } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
+import { fits, isOpen, type PlacementNode } from "../../swarm/tasks/placement.ts";
+import { forAll } from "../../util/async/concurrency.ts";
+import { type Finding, problem, refusal } from "../../util/finding.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { managerOf } from "./data-guard.ts";
+import { readWorkload } from "./move-tasks.ts";
+
+/** Nodes that get other labels or roles, and those that join, all as they will be. */
+interface Relabelling {
+  readonly observed: Observed;
+  readonly changed: readonly PlacementNode[];
+  readonly joining?: readonly PlacementNode[];
+}
+
+/**
+ * Refuses a change of labels or roles after which the swarm would evict a task from its data. It passes if every node that the task
+ * could go to has that data too, as after a copy by hand.
+ *
+ * @throws BeltError `guard.data`
+ */
+export async function guardEvictions(
+  context: LiveCluster,
+  { observed, changed, joining = [] }: Relabelling,
+  { allowDataLoss }: Pick<Overrides, "allowDataLoss">,
+  signal: AbortSignal,
+): Promise<void> {
+  if (changed.length === 0 || allowDataLoss || context.spec.drain.localVolumes === "move") return;
+  const manager = await managerOf(context, observed, signal);
+  if (!manager) return;
+  const { services, tasks, nodes: present } = await readWorkload(context, manager, signal);
+  const nodes = [...present.map((node) => changed.find(({ id }) => id === node.id) ?? node), ...joining];
+  const dataOf = async (service: SwarmService, nodeId: string): Promise<FoundData> => {
+    const { machine, node } = observed.machines.find((view) => view.node?.id === nodeId) ?? {};
+    const only = ({ users }: Holding): boolean => users.some((one) => one.serviceId === service.id && keepsData(one));
+    const query = { node, services: [{ ...service, constraints: [] }], only };
+    return machine ? await dataOn(context, { ...query, machine }, signal) : { data: [] };
+  };
+  const refusals: Finding[] = [];
+  for (const service of services.filter((one) => one.isReplicated && mayKeepData(one))) {
+    const isFit = (node: PlacementNode): boolean => service.constraints.every((one) => fits(one, node));
+    const places = nodes.filter((node) => isOpen(node) && isFit(node));
+    const runsOn = ({ id }: PlacementNode): boolean =>
+      tasks.some((task) => task.serviceId === service.id && task.nodeId === id && !task.isEnding);
+    for (const node of places.length > 0 ? changed.filter((one) => !isFit(one) && runsOn(one)) : []) {
+      const { data, unknown } = await dataOf(service, node.id);
+      if (data.length === 0 && unknown === undefined) continue;
+      const copies = await forAll(places, ({ id }) => dataOf(service, id), maxQueriesAtOnce);
+      const lacking = places.filter(
+        (_, index) => unknown || data.some(({ name }) => !copies[index]?.data.some((one) => one.name === name)),
+      );
+      if (lacking.length === 0) continue;
+      const what =
+        unknown === undefined ? data.map(describeHolding).join(", ") : `the data that it may have (${unknown})`;
+      const to = compressNames(lacking.map(machineNameOf));
+      const message = `${service.name} would no longer fit on ${machineNameOf(node)}, and could start on ${to} without ${what}`;
+      refusals.push(problem("data.left", service.name, message));
+    }
+  }
+  if (refusals.length === 0) return;
+  throw refusal("guard.data", refusals, {
+    after: [
+      "To keep the data, move it first: a named volume with belt volume move, a bind mount with belt scp.",
+      "To continue and accept the loss: --allow-data-loss",
+    ],
+  });
+}
