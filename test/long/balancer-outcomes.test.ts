@@ -106,6 +106,10 @@ it("halts a restart after the first machine whose port is taken at boot, also wh
     );
     expect(await serves("lb2")).toBe(true);
   }
+  await on("lb2", "systemctl stop haproxy");
+  expect(await belt("plan")).toContain("HAProxy will fail to start on lb1");
+  expect(await belt("up --yes", 1)).toContain("socat already listens on port 80 of lb1");
+  await expect.poll(() => serves("lb2")).toBe(true);
   await on("lb2", "systemctl stop haproxy; systemctl start squatter"); // the fix must free both
   await runFixOf("balancer.port-taken");
 });

@@ -22,7 +22,7 @@ export function proxyFinding(
   }
 }
 
-/** `up` is refused as long as a port is taken on any machine. */
+/** `up` fails as long as a port is taken on any machine. */
 function upAfterUnblocking(all: readonly ProxyStatus[]): Fix {
   const blocked = all.filter(({ state }) => state === "blocked");
   if (blocked.some(({ unit }) => !unit))

@@ -49,8 +49,21 @@ export class Haproxy implements BalancerDriver {
   }
 
   readonly check: BalancerDriver["check"] = async (scope, { spec }, signal) => {
-    const { hosts } = await this.#look(scope, signal);
-    return { problems: hosts.flatMap((host) => problemsOf(this.#context.spec, host, spec)) };
+    const found = await this.#look(scope, signal);
+    // A machine that has lost its port must not keep belt from repairing the others.
+    const isLost = ({ reading }: ProxyHost, port: number): boolean =>
+      reading.listeners.has(port) && (reading.setup?.ports.some((one) => one.port === port) ?? false);
+    const problems = found.hosts.flatMap((host) =>
+      problemsOf(this.#context.spec, host, { ...spec, ports: spec.ports.filter(({ port }) => !isLost(host, port)) }),
+    );
+    const warnings = found.hosts.flatMap((host) =>
+      spec.ports.flatMap(({ port }) =>
+        isLost(host, port)
+          ? `HAProxy will fail to start on ${host.machine.name}, where another program has port ${port}`
+          : [],
+      ),
+    );
+    return { problems, warnings };
   };
 
   readonly find: BalancerDriver["find"] = async (scope, signal) => {
