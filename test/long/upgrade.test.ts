@@ -132,7 +132,9 @@ it("up upgrades the rest in the same way once the file pins the version, the lea
   expect((await rig.belt("plan")).stdout).toMatch(/the file pins another version of Docker Engine/);
   await whileServed(async () => {
     const up = await rig.up();
-    expect(endingOf(up), said(up)).toBe("done");
+    const failed = /^failed (\w+)/.exec(endingOf(up))?.[1];
+    const log = failed && (await (await rig.machine(failed)).script("journalctl -u docker -o cat -n 300"));
+    expect(endingOf(up), `${said(up)}\n${log}`).toBe("done");
   });
   const { all } = await nodes();
   expect(all).toEqual([

@@ -86,7 +86,7 @@ if has ActiveState=active; then
   ! has UnitFileState=disabled || say disabled yes
   socket=$(echo "$unit" | sed -n 's/.*--containerd=\\([^ ;]*\\).*/\\1/p')
   [ -z "$socket" ] || [ -S "$socket" ] || say lacksContainerd yes
-  say complaint "$(journalctl -u docker.service -t dockerd -S -5min -n 200 -q -o cat 2>/dev/null | grep -E 'level=(warning|error)' | tail -n 1)"
+  say complaint "$(journalctl -u docker.service -t dockerd -S -5min -n 200 -q -o cat 2>/dev/null | grep -E 'level=(warning|error)' | grep -v 'Handler for GET' | tail -n 1)"
 else
   say result "$(echo "$unit" | sed -n 's/^Result=//p')"
   command -v dockerd >/dev/null || say uninstalled yes
