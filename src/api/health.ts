@@ -147,6 +147,10 @@ async function overdueVolumes(
 async function overdueBackup(context: ClusterContext, signal: AbortSignal): Promise<readonly Finding[]> {
   const { spec, deps } = context;
   const { name, backup } = spec;
+  if (context.stale) {
+    const what = "the cluster file cannot be read, so backups are not checked, and belt up will not run";
+    return [warning("backup.unchecked", name, what, belt("plan").explained("To see why: "))];
+  }
   if (backup?.everyMs === undefined) return [];
   const [{ storeOf }, { backupsIn }] = await Promise.all([
     import("./backup-store.ts"),

@@ -251,6 +251,15 @@ it("names the missing tasks after another folder's command was killed", async ()
   expect(world.notes()).toContain("tasks of api are missing. An interrupted command");
 });
 
+it("says that backups are not checked while the cluster file is broken", async () => {
+  await using world = await open([{ on: "node1", service: "db", volumes: ["rows"] }]);
+  await world.write("groups: [");
+  const found = await world.withNamed(async (one) =>
+    one.health(await one.observe({ swarm: true }, signal), {}, signal),
+  );
+  expect(found).toMatchObject([{ code: "backup.unchecked", kind: "warning" }]);
+});
+
 it("a command without changes takes no picture", async () => {
   await using world = await open();
   const calls = [];

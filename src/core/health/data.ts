@@ -1,7 +1,7 @@
-import type { ClusterSpec } from "../../config/types.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { serviceNames } from "../../swarm/tasks/service-names.ts";
 import { belt, type Finding, warning } from "../../util/finding.ts";
+import type { ClusterContext } from "../context.ts";
 import { keptMounts } from "../data/holdings.ts";
 import { movedIn, type Placements } from "../data/homes.ts";
 import type { Comparison } from "./damage.ts";
@@ -20,7 +20,7 @@ export function movedFindings(placements: Placements): readonly Finding[] {
 
 /** Whether services are with their data, and whether the cluster file provides for its backup. Pure. */
 export function dataFindings(
-  { backup }: ClusterSpec,
+  { spec: { backup }, stale }: Pick<ClusterContext, "spec" | "stale">,
   { observed, services: { judged, tasks } }: Picture,
 ): readonly Finding[] {
   const services = judged.map(({ service }) => service);
@@ -28,7 +28,7 @@ export function dataFindings(
   const keepers = services.filter(
     (one) => !one.isBackupOff && keptMounts(one).some(({ type, source }) => type === "volume" && source !== ""),
   );
-  if (backup?.volumes || keepers.length === 0) return moved;
+  if (stale || backup?.volumes || keepers.length === 0) return moved;
   const fix = "add backup.volumes to the cluster file, or label a service that needs none belt.backup=off";
   return [
     ...moved,

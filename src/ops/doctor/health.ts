@@ -16,7 +16,7 @@ import { keyFindings } from "./keys.ts";
 import { diagnose } from "./ladder/diagnose.ts";
 import { type Diagnosing, unfinished } from "./ladder/symptoms.ts";
 
-type Context = Diagnosing & Pick<ClusterContext, "folder" | "unlockKeys">;
+type Context = Diagnosing & Pick<ClusterContext, "folder" | "stale" | "unlockKeys">;
 
 /** How thoroughly a cluster's health is read. */
 export interface HealthOptions {
@@ -62,7 +62,7 @@ export async function healthOf(
     ...unfinished(observed, context.journal.state),
     ...found,
     ...(await serviceFindings(context, await picture, signal)),
-    ...dataFindings(context.spec, await picture),
+    ...dataFindings(context, await picture),
     ...diskFindings,
     ...judgeExpiries(expiries, context.deps.clock.now()),
     ...(await keyFindings(context, observed)),

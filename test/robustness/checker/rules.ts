@@ -132,7 +132,9 @@ export const rules: Readonly<Record<string, Rule>> = {
       const strangers = ownWords(line).filter((word) => hostnames.includes(word) && !after.machines[word]);
       for (const word of [...unknown, ...strangers]) yield `belt does not know "${word}" in its advice: belt ${line}`;
     }
-    if (step.advice !== undefined && command?.code === 2) yield `belt rejects its own advice: belt ${command.line}`;
+    const wasWarned = past.at(-2)?.checks.at(-1)?.output.includes("the cluster file cannot be read");
+    if (step.advice !== undefined && command?.code === 2 && !wasWarned)
+      yield `belt rejects its own advice: belt ${command.line}`;
     const [first] = command?.code ? command.advice.filter(({ line }) => !/^(status|report)/.test(line)) : [];
     if (step.advice !== undefined && first?.line === command?.line && first && entry.troubles.length === 0)
       yield `belt ${first.line} fails without a fault, and advises itself again`;

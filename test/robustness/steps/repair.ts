@@ -11,6 +11,8 @@ const changing = Object.values(commands)
 export function adviceAfter({ command, checks }: Entry): readonly string[] {
   const worthTrying = (source) =>
     (source?.advice ?? [])
+      // Nobody begins in the middle of a chain. Its next link is advised once the first has run.
+      .filter(({ line }) => !source.output.includes(`&& belt ${line}`))
       .map(({ line }) => line.replace("BACKUP", bucket))
       // A machine stays in the file, so that the repair knows what a whole cluster is.
       .map((line) => line.replace(/^(rm|release) (?!.*--no-file).*/, "$& --no-file"))
