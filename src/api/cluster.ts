@@ -34,6 +34,7 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"], op
     id,
     folder: folder.path,
     spec,
+    fileError: context.stale,
     source,
     reopen,
     machines: machinesOn(context, cache),

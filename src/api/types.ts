@@ -45,6 +45,8 @@ export interface Cluster extends AsyncDisposable {
   readonly id: string;
   readonly folder: string;
   readonly spec: ClusterSpec;
+  /** Why the cluster file cannot be read. `spec` is then the part that the journal keeps, and what needs the file throws this. */
+  readonly fileError?: Error | undefined;
   readonly source: SpecSource;
   readonly machines: Machines;
   readonly disks: Disks;

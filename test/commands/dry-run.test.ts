@@ -1,4 +1,4 @@
-import { mkdir } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { program } from "../../src/cli/program.ts";
@@ -11,8 +11,8 @@ import { cheapPassphrases } from "../support/cheap-passphrases.ts";
 import { kinds } from "../support/data-cases.ts";
 import { convertInRealTime } from "../support/world/convert.ts";
 import { openShop } from "../support/world/shop.ts";
-import { takeSnapshot } from "../support/world/snapshot.ts";
-import { changeWorld } from "../support/world/state.ts";
+import { restoreSnapshot, takeSnapshot } from "../support/world/snapshot.ts";
+import { changeWorld, readWorld } from "../support/world/state.ts";
 
 cheapPassphrases();
 convertInRealTime();
@@ -285,6 +285,27 @@ describe("a dry run is refused like the command itself", () => {
     for (const line of ["scale workers=node1", "up --set groups.workers.machines=node1 --allow-remove"])
       expect((await dry(`${line} --allow-data-loss`)).output).toContain("Delete with node2: volume pgdata");
     expect((await dry("down")).output).toContain("node2: volume pgdata");
+  });
+});
+
+describe("with a broken cluster file", () => {
+  let broken: typeof shop;
+  let world: ReturnType<typeof readWorld>;
+  let snapshot: ReturnType<typeof takeSnapshot>;
+  beforeAll(async () => {
+    broken = await openShop();
+    await broken.write("cluster.yml", "groups: [");
+    [snapshot, world] = [takeSnapshot(broken.path), readWorld(broken.path)];
+  });
+  afterAll(() => broken[Symbol.asyncDispose]());
+
+  it.each(Object.values(lines))("belt %s and its dry run agree on whether they need it", async (line) => {
+    await rm(path.join(broken.path, ".belt"), { recursive: true });
+    restoreSnapshot(broken.path, snapshot);
+    changeWorld(broken.path, () => world);
+    const [tried, real] = [await broken.run(`${line} --dry-run`), await broken.run(`${line} --yes`)];
+    const needsIt = ({ output }) => /^belt: .*cluster\.yml/m.test(output);
+    expect(needsIt(tried), tried.output + real.output).toBe(needsIt(real));
   });
 });
 

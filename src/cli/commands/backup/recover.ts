@@ -76,6 +76,7 @@ export const recover: CliCommand = {
     const givenUp = lostIn(call.list("--lost"));
     if (call.flag("--dry-run")) {
       await using cluster = await context.library.open(name, notesTo(context));
+      if (cluster.fileError) throw cluster.fileError;
       const recovery = await cluster.planRecovery(givenUp, context.signal);
       if (context.globals.json) printJson(context, { cluster: name, ...recovery });
       else printText(context, recoveryText(name, recovery));
