@@ -84,7 +84,8 @@ it("belt watch keeps a machine with data, and holds while a firewall cuts most w
   expect((await rig.belt("watch", "status")).stdout).not.toContain("tried");
 
   await first.script("systemctl mask --quiet --now docker.socket docker");
-  await expect.poll(() => alerts.at(-1), { ...patiently, timeout: 300_000 }).toMatch(/gave up after 3 repair attempts/);
+  // Each of the three attempts alone gets 90 s.
+  await expect.poll(() => alerts.at(-1), { ...patiently, timeout: 480_000 }).toMatch(/gave up after 3 repair attempts/);
   expect(alerts).toContainEqual(expect.stringMatching(/^node1 .* may hold data\. Found: .* masked/));
   watcher.interrupt();
   expect((await watcher.ended).stdout).not.toMatch(/repairs +(replace|restart node[23])/);

@@ -112,10 +112,10 @@ export function jobFile(name: string, content: string): string {
 
 /** Passes its input and output through two named pipes. Its first byte says that they are there. */
 const bridge = `mkdir -m 700 "$1" && cd "$1" && mkfifo in out || exit 1
+trap 'rm -rf "$1"; kill -KILL 0' EXIT HUP PIPE TERM
 echo 'cd "\${0%/*}" || exit 1; exec 3<&0; cat <&3 >out 2>&- & exec cat in' >connect
 exec 3<&0
 printf .
-trap 'rm -rf "$1"; kill -KILL 0' EXIT HUP TERM
 cat out & reader=$!
 { cat <&3 1<>in; sleep 2; kill $reader; } >/dev/null 2>&1 &
 wait $reader`;
