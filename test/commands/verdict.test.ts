@@ -260,6 +260,19 @@ it("says that backups are not checked while the cluster file is broken", async (
   expect(found).toMatchObject([{ code: "backup.unchecked", kind: "warning" }]);
 });
 
+it.for([
+  [["node1"], {}, "guard.unhealthy"],
+  [["node2"], {}, undefined],
+  [["node1"], { allowOutage: true }, undefined],
+  [["mg1", "node1", "node2", "node3"], {}, undefined],
+])("without a manager, a restart of %j with %j ends with %s", async ([names, own, code]) => {
+  await using world = await open(undefined, own);
+  world.change((now) => withHost(now, "mg1", { isEngineOff: true }));
+  const error = await errorOf(world.restart(names, accepting));
+  expect(error?.code, error?.message).toBe(code);
+  expect((error?.message ?? world.notes()).includes("node1 (api) cannot start again")).toBe(names.includes("node1"));
+});
+
 it("a command without changes takes no picture", async () => {
   await using world = await open();
   const calls = [];

@@ -24,6 +24,7 @@ import { guardVolumes } from "../drain/data-guard.ts";
 import { rollOrder } from "./order.ts";
 import { closeRollout, type Method, namesOf, Runner } from "./runner.ts";
 import { publishRollout } from "./status.ts";
+import { guardUnmanagedTasks } from "./without-managers.ts";
 
 /** The machines to resize, and their new size. */
 export interface Resizing extends Overrides {
@@ -108,6 +109,7 @@ export async function checkResize(
   const stopping = await stoppedFor(context, targets, sizes);
   enforce(judgeStopped(context, { targets, stopping }, observed), request.acceptNoSpare);
   await guardVolumes(context, { observed, targets: stopping, returns: true }, request, signal);
+  await guardUnmanagedTasks(context, { observed, targets: stopping }, signal);
   await refuseUnmakeable(context, asDesired(context, targets, request.size), signal);
   await refuseUnfit(context, targets, sizes, signal);
   const others = [...machinesIn(observed)].filter(([name]) => !request.names.includes(name));

@@ -27,6 +27,7 @@ import { restartEngineOn } from "../membership/restart-engine.ts";
 import { holdUnlockKey } from "../membership/unlock.ts";
 import { rollOrder } from "./order.ts";
 import { namesOf, type RolloutKind, Runner } from "./runner.ts";
+import { guardUnmanagedTasks } from "./without-managers.ts";
 
 /** How long nodes may take to report to the managers again. */
 const readyMs = 90_000;
@@ -151,6 +152,7 @@ export async function checkRestart(
     judgeChange(change, targets, { ...observed, together: isAtOnce, inTurn: engineOnly }),
     overrides.acceptNoSpare,
   );
+  await guardUnmanagedTasks(context, { observed, targets }, signal);
   const whole = !engineOnly && areAll(targets, observed);
   const running = targets.filter(({ node }) => node?.status === "ready");
   // The managers then give the tasks to whichever nodes are back first, unless their services are held.
