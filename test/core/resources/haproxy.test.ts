@@ -6,6 +6,7 @@ import type { HaproxyContext } from "../../../src/core/resources/haproxy/driver.
 import { stateScriptText } from "../../../src/core/resources/haproxy/files.ts";
 import { haproxyKind } from "../../../src/core/resources/haproxy/index.ts";
 import { parseReading } from "../../../src/core/resources/haproxy/reading.ts";
+import { proxiesIn } from "../../../src/core/resources/haproxy/survey.ts";
 import type { Machine } from "../../../src/providers/provider.ts";
 import type { BalancerSpec } from "../../../src/providers/resources/balancer.ts";
 import type { ResourceScope } from "../../../src/providers/resources/resource.ts";
@@ -317,4 +318,10 @@ describe("HAProxy on a group", () => {
     expect(await kind.remove("c1", signal)).toEqual(["HAProxy on lb2"]);
     expect([lb2.config, notes().at(-1)]).toEqual([undefined, expect.stringContaining("HAProxy was not removed")]);
   });
+});
+
+it("does not take a host that cannot be reached for one that is off", () => {
+  const states = [{ kind: "stopped" }, { kind: "failed", reason: "refused", error: new Error("refused") }];
+  const silent = states.map((state) => ({ machine: { name: "lb1", state } }));
+  expect(proxiesIn({ hosts: [], silent }).map(({ state }) => state)).toEqual(["off", "silent"]);
 });

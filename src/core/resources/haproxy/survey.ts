@@ -85,12 +85,13 @@ export function proxiesIn(found: Survey): readonly ProxyStatus[] {
     const [program, unit] = [reading.listeners.get(taken) || "another program", reading.units.get(taken)];
     return { name, state: "blocked", ports: [], why: `${program} listens on port ${taken}`, ...(unit && { unit }) };
   });
-  const others = found.silent.map(
-    ({ machine: { name }, error }): ProxyStatus =>
-      error === undefined
-        ? { name, state: "off", ports: [] }
-        : { name, state: "silent", ports: [], why: messageOf(error) },
-  );
+  const others = found.silent.map(({ machine: { name, state }, error }): ProxyStatus => {
+    // An existing host that cannot be reached is listed as failed, and may well be serving.
+    const cause = error ?? (state.kind === "failed" ? state.error : undefined);
+    return cause === undefined
+      ? { name, state: "off", ports: [] }
+      : { name, state: "silent", ports: [], why: messageOf(cause) };
+  });
   return [...answering, ...others];
 }
 
