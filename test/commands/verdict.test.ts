@@ -199,6 +199,18 @@ describe("no command fails for", () => {
     expect(await errorOf(world.restart(["node1", "node2", "node3"]))).toBeUndefined();
   });
 
+  it("a service that also crashes on another machine, in a swarm that keeps no ended tasks", async () => {
+    await using world = await open(["node1", "node3"].map((on) => ({ on, service: "api", constraints: onWorkers })));
+    world.changeSwarm({ spec: { ...world.swarm().spec, Orchestration: { TaskHistoryRetentionLimit: 1 } } });
+    world.watch(() => {
+      if (!world.world().ledger.includes("drain node1")) return;
+      world.watch(() => {});
+      world.crash("api", ["node1", "node2", "node3"]);
+    });
+    expect(await errorOf(world.evacuate())).toBeUndefined();
+    expect(world.notes()).toContain("a task ended by itself on node3");
+  });
+
   it.for([
     [
       "a service that begins to crash on another machine",

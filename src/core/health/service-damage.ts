@@ -108,18 +108,27 @@ export class ServiceWatch {
   #excuse(
     { service, failures, state }: Judged,
     lost: readonly TaskDetails[],
-    { changes }: Comparison,
+    { changes, now }: Comparison,
   ): string | undefined {
     const { id, name } = service;
     if (this.#isOwed(id)) return undefined;
     const machineOf = ({ nodeId }: TaskDetails): string => this.#machines.get(nodeId) ?? "";
     const crashed = idsOf(failures.filter((task) => task.state !== "rejected"));
-    const alone = lost.find((task) => crashed.has(task.id) && !changes.hasDisturbed(machineOf(task)));
+    const isDisplaced = lost.some((task) => changes.has(machineOf(task)));
+    const listed = now.services.tasks.get(id) ?? [];
+    // With a short task history, only its successor in the same slot shows that a task has ended.
+    const isSuperseded = (task: TaskDetails): boolean =>
+      !changes.has(machineOf(task)) &&
+      !listed.some((one) => one.id === task.id) &&
+      listed.some((one) => slotOf(one) === slotOf(task));
+    const alone = lost.find((task) =>
+      crashed.has(task.id) ? !changes.hasDisturbed(machineOf(task)) : isDisplaced && isSuperseded(task),
+    );
     if (alone && !this.#ownFaults.has(id)) this.#ownFaults.set(id, `a task ended by itself on ${machineOf(alone)}`);
     if (this.#ownFaults.has(id) && state !== "unplaced") return this.#ownFaults.get(id);
     if (changes.has(`service ${name}`)) return undefined;
     if (isOwnerUpdating(service) && this.#before.get(id)?.service.update !== "paused") return "it is being updated";
-    return lost.some((task) => changes.has(machineOf(task))) ? undefined : "its machines were not changed";
+    return isDisplaced ? undefined : "its machines were not changed";
   }
 }
 

@@ -109,7 +109,9 @@ export const rules: Readonly<Record<string, Rule>> = {
     const isQuiet = isWhole(before) && troubles.length === 0;
     if (dryRun && isQuiet) for (const thing of changes(before, dryRun.after)) yield `a dry run changed ${thing}`;
     if (!command || step.meanwhile) return;
-    if (dryRun && changes(before, dryRun.after).length === 0) {
+    // A dry run ends at the first change, and backups cannot be listed before restic is installed.
+    const isCutShort = dryRun?.output.includes("Would install restic");
+    if (dryRun && !isCutShort && changes(before, dryRun.after).length === 0) {
       const onlyPrints = /^(up|stack (deploy|rollback))\b/.test(command.line);
       const refuses =
         dryRun.code !== 0 || (onlyPrints && /would (be )?refuse|would stop the|will not run until/.test(dryRun.output));
