@@ -57,7 +57,8 @@ test("a machine that is added later appears, and so does a deploy", async () => 
   await texts("[aria-label=Changes] code").toContain("belt stack deploy");
   await deploying;
   await texts(".task.good").toHaveLength(13);
-  await texts(".verdict > p").toEqual(["✓All is well"]);
+  await texts(".verdict > p").toEqual(["!Running, with 1 warning"]);
+  await texts(".notes li").toContainEqual(expect.stringContaining("does not back up the volumes of shop_db"));
   await texts("[aria-label=Changes] li").toEqual(["Nobody is changing the cluster."]);
 }, 300_000);
 

@@ -3,7 +3,7 @@ const printed =
   /(?<=(?<!^belt): +|`|&& |\b(?:[Rr]un|then|with|or) |^ {2,})belt ((?:'[^'\n]*'|[^'\n])+?)(?=[.,;:]?$|[.,;:] |[`)]| &&| \(| {2}| (?:again|and|first|or|to)\b)/gm;
 /** A sentence about belt, or about a command, is not a command. */
 const prose =
-  / (?:a|an|cannot|could|does|finds|has|is|it|its|lists|no|not|says|shows|the|their|them|then|was|will|would)(?: |$)/;
+  / (?:a|an|cannot|could|does|finds|has|is|it|its|lists|no|not|says|shows|the|their|them|then|was|whether|will|would)(?: |$)/;
 
 /** The commands in belt's output, without `belt`. */
 export function printedCommands(output: string): readonly string[] {
