@@ -15,7 +15,7 @@ const groups = managersAndWorkers(1);
 
 beforeAll(async () => {
   process.env["BELT_PASSPHRASE"] = "correct horse battery";
-  rig = await openRig("lost", groups);
+  rig = await openRig("lost-mg", groups);
   folder = path.resolve(rig.state, "../..");
   backups = path.join(folder, "backups");
   expect(endingOf(await rig.up())).toBe("done");

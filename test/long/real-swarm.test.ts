@@ -7,8 +7,9 @@ import { endingOf, managersAndWorkers, openRig } from "../support/rig.ts";
 import { createIdle, loadIdleImage } from "../support/swarm-content.ts";
 
 swarmSituations(async () => {
-  const rig = await openRig("situations", managersAndWorkers(2));
-  expect(endingOf(await rig.up())).toBe("done");
+  const rig = await openRig("real-swarm", managersAndWorkers(2));
+  const up = await rig.up();
+  expect(endingOf(up), up.stderr).toBe("done");
   const cluster = await openCluster({ name: rig.name, cwd: path.resolve(rig.state, "../..") });
   return {
     with: (work) => work(cluster),
