@@ -26,11 +26,11 @@ export class PictureSource {
     const listed = context.fleet.lastList ?? (await machinesByName(context, signal));
     const machines = new Map([...listed].filter(([name]) => !this.#changes.hasRemoved(name)));
     const answer = withSwarm ? await querySwarm(context, machines, signal) : undefined;
-    const { nodes, by, leaderNowMs } = answer?.kind === "answered" ? answer : {};
+    const { nodes, by, leaderNowMs, swarm } = answer?.kind === "answered" ? answer : {};
     const observed: Observed = {
       ...(await observedFrom(context, machines, { nodes })),
       nodes, // as the managers have them: the list of machines may be older
-      ...(by && { by: by.machine.name, leaderNowMs }),
+      ...(by && { by: by.machine.name, leaderNowMs, swarm: swarm?.settings }),
       ...(answer?.kind === "none" && { swarmError: answer.why }),
       at: context.deps.clock.now(),
       timeoutMs: answerDeadlineMs,

@@ -118,6 +118,7 @@ export class ServiceWatch {
     const listed = now.services.tasks.get(id) ?? [];
     // With a short task history, only its successor in the same slot shows that a task has ended.
     const isSuperseded = (task: TaskDetails): boolean =>
+      [0, 1].includes(now.observed.swarm?.taskHistory ?? -1) &&
       !changes.has(machineOf(task)) &&
       !listed.some((one) => one.id === task.id) &&
       listed.some((one) => slotOf(one) === slotOf(task));
