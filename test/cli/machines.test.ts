@@ -307,7 +307,7 @@ describe("work on named machines", () => {
 
   test("swarm label takes labels before or after the machines, with dashes between them or not", async () => {
     const change = vi.fn(async () => anOutcome());
-    const library = libraryOf(fakeCluster({ nodes: { change } }));
+    const library = libraryOf(fakeCluster({ nodes: { change, allowDataLoss: false } }));
     for (const words of ["node1 disk=ssd old-", "disk=ssd old- node1", "node1 -- disk=ssd old-"])
       expect((await belt(["swarm", "label", ...words.split(" ")], { library })).code).toBe(0);
     const labels = { change: { kind: "label", set: { disk: "ssd" }, drop: ["old"] } };

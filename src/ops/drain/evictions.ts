@@ -66,7 +66,7 @@ export async function guardEvictions(
   if (refusals.length === 0) return;
   throw refusal("guard.data", refusals, {
     after: [
-      "To keep the data, move it first: a named volume with belt volume move, a bind mount with belt scp.",
+      "To keep the data, bring it to that node first. For a named volume: belt volume move VOLUME NODE",
       "To continue and accept the loss: --allow-data-loss",
     ],
   });

@@ -63,7 +63,7 @@ export class Haproxy implements BalancerDriver {
           : [],
       ),
     );
-    return { problems, warnings };
+    return { problems, ...(warnings.length > 0 && { warnings }) };
   };
 
   readonly find: BalancerDriver["find"] = async (scope, signal) => {
