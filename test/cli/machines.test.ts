@@ -310,7 +310,7 @@ describe("work on named machines", () => {
     const library = libraryOf(fakeCluster({ nodes: { change, allowDataLoss: false } }));
     for (const words of ["node1 disk=ssd old-", "disk=ssd old- node1", "node1 -- disk=ssd old-"])
       expect((await belt(["swarm", "label", ...words.split(" ")], { library })).code).toBe(0);
-    const labels = { change: { kind: "label", set: { disk: "ssd" }, drop: ["old"] } };
+    const labels = { change: { kind: "label", set: { disk: "ssd" }, drop: ["old"] }, allowDataLoss: false };
     expect(change.mock.calls).toEqual([1, 2, 3].map(() => [["node1"], labels, expect.anything()]));
   });
 
