@@ -235,19 +235,24 @@ describe("no command fails for", () => {
   });
 });
 
-it("removes no machine whose drain could not be judged, unless an outage is allowed", async () => {
-  for (const allowOutage of [false, true]) {
-    await using world = await open(undefined, { allowOutage });
-    const { baseline } = PictureSource.prototype;
-    using _ = vi.spyOn(PictureSource.prototype, "baseline").mockImplementation(async function (...given) {
-      return { ...(await baseline.apply(this, given)), services: { judged: [], tasks: new Map(), error: "no answer" } };
-    });
-    const error = await errorOf(world.with((one) => one.machines.remove(["node1"], accepting, signal)));
-    expect([error?.code, "node1" in world.world().machines]).toEqual(
-      allowOutage ? [undefined, false] : ["guard.unhealthy", true],
-    );
-  }
-});
+it.for(["services", "managers"])(
+  "removes no machine after a drain if the %s were not seen, unless an outage is allowed",
+  async (unseen) => {
+    for (const allowOutage of [false, true]) {
+      await using world = await open(undefined, { allowOutage });
+      const { baseline } = PictureSource.prototype;
+      using _ = vi.spyOn(PictureSource.prototype, "baseline").mockImplementation(async function (...given) {
+        const [seen, services] = [await baseline.apply(this, given), { judged: [], tasks: new Map() }];
+        if (unseen === "services") return { ...seen, services: { ...services, error: "no answer" } };
+        return { ...seen, services, observed: { ...seen.observed, nodes: undefined, swarmError: "no answer" } };
+      });
+      const error = await errorOf(world.with((one) => one.machines.remove(["node1"], accepting, signal)));
+      expect([error?.code, "node1" in world.world().machines]).toEqual(
+        allowOutage ? [undefined, false] : ["guard.unhealthy", true],
+      );
+    }
+  },
+);
 
 it("names the missing tasks after another folder's command was killed", async () => {
   await using world = await open();

@@ -81,7 +81,8 @@ export class ChangeVerdict {
   async requireMoved(signal: AbortSignal, before?: Picture): Promise<void> {
     const first = await this.#before;
     if (!first || this.#isOutageAllowed) return;
-    const { error } = (before ?? first).services;
+    const { services, observed } = before ?? first;
+    const error = services.error ?? observed.swarmError;
     if (error !== undefined)
       throw new BeltError("guard.unhealthy", `belt cannot tell whether the drain has harmed a service: ${error}`, {
         hint: "The node stays in the swarm, drained. Check with belt status, then run the same command with --allow-outage.",

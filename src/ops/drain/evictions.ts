@@ -5,6 +5,7 @@ import type { Observed } from "../../core/observe/observed.ts";
 import type { Overrides } from "../../core/run/overrides.ts";
 import type { SwarmService } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
+import { noManager } from "../../swarm/managers.ts";
 import { fits, isOpen, type PlacementNode } from "../../swarm/tasks/placement.ts";
 import { forAll } from "../../util/async/concurrency.ts";
 import { type Finding, problem, refusal } from "../../util/finding.ts";
@@ -21,7 +22,7 @@ interface Relabelling {
 
 /**
  * Refuses a change of labels or roles after which the swarm would evict a task from its data. It passes if every node that the task
- * could go to has that data too, as after a copy by hand.
+ * could go to has files in a mount of the same name, as after a copy by hand. They are not compared.
  *
  * @throws BeltError `guard.data`
  */
@@ -33,7 +34,7 @@ export async function guardEvictions(
 ): Promise<void> {
   if (changed.length === 0 || allowDataLoss || context.spec.drain.localVolumes === "move") return;
   const manager = await managerOf(context, observed, signal);
-  if (!manager) return;
+  if (!manager) throw noManager("it is unknown whether a service would leave its data");
   const { services, tasks, nodes: present } = await readWorkload(context, manager, signal);
   const nodes = [...present.map((node) => changed.find(({ id }) => id === node.id) ?? node), ...joining];
   const dataOf = async (service: SwarmService, nodeId: string): Promise<FoundData> => {
