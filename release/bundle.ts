@@ -79,7 +79,9 @@ const together = {
   machines: ["ssh/connect.ts", "swarm/api/client.ts"],
   plan: ["cli/commands/cluster/plan.ts", "ops/apply/plan-for.ts"],
   status: ["cli/commands/cluster/status.ts", "core/hosts/firewall/faults.ts", "core/hosts/disk-risks.ts"],
+  log: ["cli/log/logged.ts", "util/fs/log-folder.ts"],
   up: ["cli/commands/cluster/up.ts", "ops/apply/up.ts"],
+  health: ["api/health.ts", "ops/overview/unfinished.ts"],
 } as const;
 
 /** How many of the parts that are loaded when needed must share a module for it to go into the common file. */

@@ -2,6 +2,7 @@ import { type ClusterContext, reach } from "../core/context.ts";
 import { type Picture, takePicture } from "../core/health/picture.ts";
 import { installedAs } from "../core/hosts/watcher-files.ts";
 import { machinesIn, type Observed } from "../core/observe/observed.ts";
+import { readOnce } from "../core/observe/shared-reads.ts";
 import { type Condition, conditionOf } from "../ops/doctor/condition.ts";
 import { type HealthReading, healthOf } from "../ops/doctor/health.ts";
 import { withDeadline } from "../util/async/deadline.ts";
@@ -127,8 +128,8 @@ async function overdueVolumes(
   const fix = belt("volume backup");
   const late = { ms: listMs, what: "no answer", patienceMs: () => context.sessions.patienceMs([manager]) };
   try {
-    const { backedUpAt } = await withDeadline(late, context.deps.clock, signal, async (inner) =>
-      readVolumeRecord((await reach(context, manager, inner)).engine, inner),
+    const { backedUpAt } = await withDeadline(late, context.deps.clock, signal, (inner) =>
+      readOnce(observed, "volumes", async () => readVolumeRecord((await reach(context, manager, inner)).engine, inner)),
     );
     if (backedUpAt === undefined)
       return [warning("backup.volumes-missing", "volumes", "no backup of all volumes has passed yet", fix)];

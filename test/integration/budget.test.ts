@@ -25,7 +25,8 @@ interface Cost {
 const budgets: readonly (readonly [command: string, most: Cost])[] = [
   ["--help", { files: 3, commands: 0, calls: 0 }],
   ["ls", { files: 11, commands: 0, calls: 0 }],
-  ["status", { files: 15, commands: 1, calls: 6 }],
+  // Two of its calls read unfinished moves and deploys, at the same time as the services and tasks.
+  ["status", { files: 15, commands: 1, calls: 7 }],
   ["plan", { files: 10, commands: 0, calls: 4 }],
   ["up --yes", { files: 14, commands: 1, calls: 23 }],
 ];

@@ -11,6 +11,7 @@ import type { EngineContext, SwarmContext } from "../context.ts";
 import { judgeServices } from "../observe/judge-services.ts";
 import { machinesIn, type Observed } from "../observe/observed.ts";
 import { readingDeadlineMs } from "../observe/query-swarm.ts";
+import { readOnce } from "../observe/shared-reads.ts";
 
 /** The swarm's services, and the tasks that they were judged by. */
 export interface ServicesStatus {
@@ -41,7 +42,7 @@ export async function servicesStatus(
     };
     const [services, tasks] = await withDeadline(late, deps.clock, signal, async (inner) => {
       const { engine } = await sessions.open(manager, timeoutMs, inner);
-      const listing = engine.services.list(inner).then((listed) => {
+      const listing = readOnce(observed, "services", () => engine.services.list(inner)).then((listed) => {
         count = listed.reduce((sum, { desired }) => sum + desired, 0);
         return listed;
       });

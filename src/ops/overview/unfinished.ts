@@ -1,6 +1,7 @@
 import type { ClusterContext } from "../../core/context.ts";
 import { observedManagers } from "../../core/observe/manager-client.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
+import { readOnce } from "../../core/observe/shared-reads.ts";
 import { nodeName } from "../../core/plan/findings.ts";
 import { wasCordoned } from "../../core/plan/owned-labels.ts";
 import { type Interrupted, interruptedIn } from "../../core/run/interrupted.ts";
@@ -70,8 +71,8 @@ export async function unfinishedInSwarm(
   const managers = await observedManagers(context, observed, signal);
   if (!managers || (await context.lock.place.read())?.owner === "alive") return { work: [] };
   const [services, { moves }, configs] = await Promise.all([
-    managers.services.list(signal),
-    readVolumeRecord(managers, signal).catch((error: unknown) => {
+    readOnce(observed, "services", () => managers.services.list(signal)),
+    readOnce(observed, "volumes", () => readVolumeRecord(managers, signal)).catch((error: unknown) => {
       if (!isBeltError(error, "state.damaged", "state.newer")) throw error;
       return { moves: [] }; // the commands for volumes report that
     }),

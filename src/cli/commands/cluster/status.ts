@@ -1,5 +1,6 @@
 import type { Cluster } from "../../../api/types.ts";
 import { type FirewallFault, machinesIn, type Observed } from "../../../core/observe/observed.ts";
+import { shareReads } from "../../../core/observe/shared-reads.ts";
 import { closingThem, type Exposure, exposuresOf } from "../../../core/plan/exposure.ts";
 import { healthLine, isHealthy, swarmHealth } from "../../../core/plan/swarm-health.ts";
 import { isEnding } from "../../../core/run/interrupted.ts";
@@ -86,6 +87,7 @@ export const status: CliCommand = {
     const foot = extras.length > 0 ? `extras, added by a watcher: ${compressNames(extras)}\n` : "";
     if (!context.globals.json) printText(context, `${head}${statusTable(counts, context.io.columns)}${foot}`);
     const isCheck = call.flag("--check");
+    shareReads(observed);
     const asking = cluster.balancer(context.signal);
     const [balancer, unfinished, faults, risks, conditions] = await Promise.all([
       asking,
