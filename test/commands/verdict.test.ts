@@ -1,5 +1,6 @@
 import { describe, expect, it, vi } from "vitest";
 import { PictureSource } from "../../src/core/health/picture-source.ts";
+import { volumePath } from "../support/world/storage.ts";
 import "../../src/core/health/last-change.ts"; // virtual time does not wait for code that is being loaded
 import { accepting, groupsOf, openInWorld } from "../support/in-world.ts";
 import { memoryStore } from "../support/memory-store.ts";
@@ -170,12 +171,17 @@ describe("a change that would send a service away from its data", () => {
     expect((await errorOf(world.up())).message).toContain("could start on mg1 without volume rows");
   });
 
-  it("passes if the next node has a copy", async () => {
+  it("passes if the next node has a copy, unless that is stale", async () => {
     await using world = await open(
       [db, { on: "node2", service: "copier", volumes: ["rows"] }],
       {},
       groupsOf("mg1", "node[1:2]"),
     );
+    const write = (name, written) =>
+      world.change((now) => withHost(now, name, { paths: { [volumePath("rows")]: { kiB: 1024, written } } }));
+    write("node1", 1_800_000_000);
+    expect((await errorOf(apply(world, label))).code).toBe("guard.data");
+    write("node2", 1_800_000_000);
     expect(await errorOf(apply(world, label))).toBeUndefined();
   });
 });

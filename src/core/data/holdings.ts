@@ -21,9 +21,11 @@ export interface Holding {
   /** The volume's own {@link dataLabel}. */
   readonly label?: string | undefined;
   readonly users: readonly User[];
-  /** Whether it has no file at all; `undefined` if unknown, as the next one. */
+  /** Whether it has no file at all; `undefined` if unknown, as the next two. */
   readonly isEmpty?: boolean | undefined;
   readonly bytes?: number | undefined;
+  /** When a file in it was last modified, by the machine's clock. */
+  readonly writtenMs?: number | undefined;
   /** The mount point of the data disk that it is on, and with which it outlives the machine. */
   readonly disk?: string;
 }

@@ -104,7 +104,7 @@ for one in "$root"/containers/*/ "$root"/volumes/*/; do if [ -d "$one" ]; then s
 }
 
 /**
- * Tells by the number of each path its file system and data disk, whether it has a file, and its size. Folders and sockets are no files. Whatever
+ * Tells by the number of each path its file system and data disk, whether it has a file, its size and its last write. Folders and sockets are no files. Whatever
  * takes too long, such as a mount whose server is gone, is left untold.
  */
 const inspection = `
@@ -123,14 +123,17 @@ for path; do
   file=$(timeout -s KILL ${seconds.path} find -H "$path" \\( -type f -o -type l \\) -print -quit) && [ -z "$file" ] &&
     say "empty$n" yes || full="$full$n "
 done
+walk='find -H "$1" -printf "%k %n %y %Ts\\n" | awk "$2"'
+sum='{ kiB += $3 == "d" || $2 == 0 ? $1 : $1 / $2 } $3 != "d" && $4 > last { last = $4 } END { if (NR) printf "%.0f %.0f", kiB, last }'
 n=0 end=$(($(date +%s) + budget))
 for path; do
   n=$((n + 1))
   case $full in *" $n "*) ;; *) continue ;; esac
   left=$((end - $(date +%s)))
   [ "$left" -gt 0 ] || break
-  size=$(timeout -s KILL $((left > ${seconds.path} ? ${seconds.path} : left)) du -skH "$path")
-  say "kiB$n" "\${size%%[!0-9]*}"
+  size=$(timeout -s KILL $((left > ${seconds.path} ? ${seconds.path} : left)) sh -c "$walk" sh "$path" "$sum")
+  say "kiB$n" "\${size% *}"
+  say "written$n" "\${size#* }"
 done`;
 
 /** Adds what only the file system can tell. The `fileSystem` of a path that does not exist is `missing`. */
@@ -156,6 +159,7 @@ export async function inspectFiles(
       fileSystem: reported("type"),
       isEmpty: reported("empty") === "yes",
       bytes,
+      writtenMs: Number(reported("written")) * 1000 || undefined,
       ...(disk !== "" && followsDisk(holding, disk) && { disk }),
     };
   });

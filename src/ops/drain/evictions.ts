@@ -22,7 +22,7 @@ interface Relabelling {
 
 /**
  * Refuses a change of labels or roles after which the swarm would evict a task from its data. It passes if every node that the task
- * could go to has files in a mount of the same name, as after a copy by hand. They are not compared.
+ * could go to has files in a mount of the same name, and they are no older than the task's own, as after a copy by hand.
  *
  * @throws BeltError `guard.data`
  */
@@ -54,7 +54,7 @@ export async function guardEvictions(
       if (data.length === 0 && unknown === undefined) continue;
       const copies = await forAll(places, ({ id }) => dataOf(service, id), maxQueriesAtOnce);
       const lacking = places.filter(
-        (_, index) => unknown || data.some(({ name }) => !copies[index]?.data.some((one) => one.name === name)),
+        (_, index) => unknown || data.some((own) => !copies[index]?.data.some((copy) => isCurrentCopy(copy, own))),
       );
       if (lacking.length === 0) continue;
       const what =
@@ -71,4 +71,8 @@ export async function guardEvictions(
       "To continue and accept the loss: --allow-data-loss",
     ],
   });
+}
+
+function isCurrentCopy(copy: Holding, own: Holding): boolean {
+  return copy.name === own.name && own.writtenMs !== undefined && (copy.writtenMs ?? 0) >= own.writtenMs;
 }

@@ -69,7 +69,10 @@ export interface WorldMachine extends Host {
   readonly registry?: string;
   /** Its paths that exist. One without a size has no file; one of size `slow` is too large to measure. */
   readonly paths?: Readonly<
-    Record<string, { readonly type?: string; readonly disk?: string; readonly kiB?: number | "slow" }>
+    Record<
+      string,
+      { readonly type?: string; readonly disk?: string; readonly kiB?: number | "slow"; readonly written?: number }
+    >
   >;
 }
 
