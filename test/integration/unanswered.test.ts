@@ -62,7 +62,7 @@ test("a machine that accepts connections and says nothing is given up in time", 
   const ended = await late.ended;
   expect(ended.code).toBe(255);
   expect(ended.stderr).toMatch(/^node3 has yet to identify itself as SSH; belt waits until \d\d:\d\d:\d\d at most$/m);
-  expect(ended.stderr).toMatch(/node3 .*did not identify itself as SSH within 20 s/);
+  expect(ended.stderr).toMatch(/node3 .*did not identify itself as SSH within 15 s/);
 });
 
 test("the same command completes once all of them answer again", async () => {
