@@ -10,6 +10,7 @@ import { bytesText } from "../../../util/text/bytes-text.ts";
 import { nearestName } from "../../../util/text/nearest.ts";
 import { hostOf, type Survey, survey } from "../survey.ts";
 import { incomingName, lackOfRoom, type VolumeHost } from "../volume-host.ts";
+import { fetchBackup } from "./fetch.ts";
 import { isTooOld, type Listing, Restic, type VolumeBackup } from "./restic.ts";
 import { type Store, storeOf } from "./store.ts";
 
@@ -106,7 +107,8 @@ export async function verifyBackups(
   const verify = async (backup: VolumeBackup): Promise<string> => {
     const name = `belt-verify-${backup.id}`;
     await requireRoom(host, [backup], signal);
-    await new Restic(context, catalog.store, host).fetch(
+    await fetchBackup(
+      new Restic(context, catalog.store, host),
       backup,
       { name, labels: { "belt.data": "disposable" } },
       signal,

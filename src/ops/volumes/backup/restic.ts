@@ -9,7 +9,7 @@ import { quoteArgument } from "../../../util/process/shell.ts";
 import { inspecting, isReadOnly } from "../../../util/read-only.ts";
 import { parseJson } from "../../../util/text/json.ts";
 import { type Job, runJob, withBridge } from "../job.ts";
-import { incomingName, type VolumeHost } from "../volume-host.ts";
+import type { VolumeHost } from "../volume-host.ts";
 import type { Store } from "./store.ts";
 
 const methods = ["idle", "stop", "dump", "live"] as const;
@@ -194,31 +194,6 @@ say damaged yes`;
         `${this.host.name}: cannot ${title}: restic's reply is no list of snapshots`,
       );
     return listingOf(data, this.#store.name);
-  }
-
-  /** Restores a backup into the incoming volume of a name, and compares each file with its checksums. A dump becomes the file `dump`. */
-  async fetch(
-    { id, volume, method }: VolumeBackup,
-    { name, labels }: { readonly name: string; readonly labels: Readonly<Record<string, string>> },
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { host } = this;
-    await host.install("restic", signal);
-    await host.receive(name, labels, signal); // refuses a volume of somebody else's
-    await host.remove(incomingName(name), signal);
-    const text = `set -e
-cd ${quoteArgument(await host.receive(name, labels, signal))}/..
-sparse=$(command restic restore --help | grep -o -m 1 -e --sparse) || :
-restic restore --no-lock --no-cache --quiet --verify $sparse --target restored ${id}
-${method === "dump" ? "mv restored/dump _data/" : 'mv -T "restored/$(ls -A restored)" _data'}
-rmdir restored
-sync -f .`;
-    try {
-      await this.run({ title: `restore ${volume} from the backup ${id}`, text }, signal);
-    } catch (error) {
-      await host.remove(incomingName(name), signal).catch(() => {}); // the next try removes it
-      throw error;
-    }
   }
 }
 

@@ -12,6 +12,7 @@ import { ServiceGroup, usualStartMs, whyMisfit, whyUnstoppable } from "../servic
 import { hostOf, type Mounter, mountsAmong, refuseMoving, type Survey, servicesOn } from "../survey.ts";
 import { copyLabels, incomingName, oldName, type VolumeHost } from "../volume-host.ts";
 import { type BackupChoice, type Catalog, choose, readCatalog, requireRoom } from "./catalog.ts";
+import { fetchBackup } from "./fetch.ts";
 import { Restic, type VolumeBackup } from "./restic.ts";
 import { backupLabels, containerOf } from "./select.ts";
 
@@ -257,7 +258,7 @@ async function deliver(
     const work = `Fetch ${backup.id} of ${backup.volume}, from ${backup.at.slice(0, 19)}Z`;
     emit(context, { event: "work-started", work });
     const labels = (host.get(name) ?? services.flatMap((one) => mountsAmong(one, [name]))[0])?.labels ?? {};
-    await new Restic(context, store, host).fetch(backup, { name, labels }, signal);
+    await fetchBackup(new Restic(context, store, host), backup, { name, labels }, signal);
     emit(context, { event: "work-finished", work, effect: "changed" });
     if (backup.method === "live")
       note(`${backup.id} was copied while the volume was in use, so a database in it may not open`);
