@@ -1,11 +1,11 @@
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { serviceNames } from "../../swarm/tasks/service-names.ts";
 import { belt, type Finding, warning } from "../../util/finding.ts";
 import type { ClusterContext } from "../context.ts";
 import { keptMounts } from "../data/holdings.ts";
 import { movedIn, type Placements } from "../data/homes.ts";
 import type { Comparison } from "./damage.ts";
 import type { Picture } from "./picture.ts";
+import { unsetBackups } from "./volume-backups.ts";
 
 /** The services that Docker has started away from their data. Pure. */
 export function movedFindings(placements: Placements): readonly Finding[] {
@@ -18,22 +18,12 @@ export function movedFindings(placements: Placements): readonly Finding[] {
   });
 }
 
-/** Whether services are with their data, and whether the cluster file provides for its backup. Pure. */
-export function dataFindings(
-  { spec: { backup }, stale }: Pick<ClusterContext, "spec" | "stale">,
-  { observed, services: { judged, tasks } }: Picture,
-): readonly Finding[] {
+/** Whether services are with their data. Pure. */
+export function dataFindings(context: Pick<ClusterContext, "spec" | "stale">, picture: Picture): readonly Finding[] {
+  const { judged, tasks } = picture.services;
   const services = judged.map(({ service }) => service);
-  const moved = movedFindings({ services, history: [...tasks.values()].flat(), nodes: observed.nodes ?? [] });
-  const keepers = services.filter(
-    (one) => !one.isBackupOff && keptMounts(one).some(({ type, source }) => type === "volume" && source !== ""),
-  );
-  if (stale || backup?.volumes || keepers.length === 0) return moved;
-  const fix = "add backup.volumes to the cluster file, or label a service that needs none belt.backup=off";
-  return [
-    ...moved,
-    warning("backup.volumes-unset", "volumes", `belt does not back up the volumes of ${serviceNames(keepers)}`, fix),
-  ];
+  const moved = movedFindings({ services, history: [...tasks.values()].flat(), nodes: picture.observed.nodes ?? [] });
+  return [...moved, ...unsetBackups(context, services)];
 }
 
 /** The services with data whose task a node has evicted, and that started on another. The user may have copied the data there. Pure. */

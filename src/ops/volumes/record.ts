@@ -39,6 +39,7 @@ const backupSchema = z.object({
   machineId: z.string(),
   id: z.string(),
   at: z.string(),
+  aliases: names.optional(),
 });
 
 const schema = z.looseObject({

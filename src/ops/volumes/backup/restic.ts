@@ -1,3 +1,4 @@
+import { unescape as unescapeTag } from "node:querystring";
 import { z } from "zod";
 import { emit, type LiveCluster } from "../../../core/context.ts";
 import { proxyExports } from "../../../core/hosts/steps/proxy.ts";
@@ -17,6 +18,7 @@ const methods = ["idle", "stop", "dump", "live"] as const;
 /** One backup of one volume: a snapshot of restic's. */
 export interface VolumeBackup {
   readonly id: string;
+  /** The name of a volume; `SERVICE:/TARGET` for a bind mount; `SERVICE:dump` for a dump that stands for neither. */
   readonly volume: string;
   readonly cluster: string;
   readonly node: string;
@@ -27,6 +29,15 @@ export interface VolumeBackup {
   readonly method: (typeof methods)[number];
   /** What the volume took on its disk. */
   readonly bytes: number;
+  /** The size of the dump or of the files, before restic compresses them. Older backups lack it. */
+  readonly storedBytes?: number | undefined;
+  /** For a dump or a bind mount: the service, and where it mounts the data. */
+  readonly service?: string | undefined;
+  readonly target?: string | undefined;
+  /** For a bind mount: its path on the machine. */
+  readonly hostPath?: string | undefined;
+  /** For a bind mount that several services write: its other names. */
+  readonly aliases?: readonly string[] | undefined;
 }
 
 /** A snapshot has this tag until belt knows that it is whole. restic also stores one of a dump that broke off. */
@@ -45,18 +56,32 @@ const snapshotsSchema = z
     }),
   )
   .nullable();
+const escaped = z.string().transform((text) => unescapeTag(text));
 const tagsSchema = z.object({
-  volume: z.string().regex(/^\w[\w.-]*$/),
+  // Versions that know only volumes pass over a name with a colon, so they neither restore nor remove such a backup.
+  volume: escaped.pipe(z.string().regex(/^\w[\w.-]*(?::dump|:\/\P{Cc}*)?$/u)),
   cluster: z.string(),
   machineId: z.string(),
   at: z.iso.datetime(),
   method: z.enum(methods),
   bytes: z.coerce.number(),
+  storedBytes: z.coerce.number().optional(),
+  service: z.string().optional(),
+  target: escaped.optional(),
+  hostPath: escaped.optional(),
+  aliases: z
+    .string()
+    .transform((text) => text.split("+").map((one) => unescapeTag(one)))
+    .optional(),
 });
 
 /** The flags that describe a draft. */
 export function draftFlags({ node, ...tags }: Omit<VolumeBackup, "id">): string {
-  const all = [draftTag, ...Object.entries({ ...tags, format }).map(([key, value]) => `${key}=${value}`)];
+  const escapeTag = (text: string): string => text.replace(/[%,+"\s]/g, encodeURIComponent);
+  const textOf = (key: string, value: unknown): string =>
+    key === "machineId" ? String(value) : [value].flat().map(String).map(escapeTag).join("+");
+  const given = Object.entries({ ...tags, format }).filter(([, value]) => value !== undefined);
+  const all = [draftTag, ...given.map(([key, value]) => `${key}=${textOf(key, value)}`)];
   return `--host ${quoteArgument(node)} --tag ${quoteArgument(all.join())}`;
 }
 

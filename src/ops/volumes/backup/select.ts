@@ -1,5 +1,6 @@
 /** Which volumes are backed up, and how: the labels of their services say. */
 
+import { backupLabels } from "../../../core/data/backup-names.ts";
 import { holdingsOf, isData, keepsData, titleOf } from "../../../core/data/holdings.ts";
 import { guardLabelOf } from "../../../core/data/mounts.ts";
 import { usualRoot } from "../../../core/hosts/swarm-state.ts";
@@ -19,16 +20,7 @@ import {
 import { roleOf, serviceIdOf, type VolumeHost } from "../volume-host.ts";
 import type { VolumeBackup } from "./restic.ts";
 
-/** The labels of a service. */
-export const backupLabels = {
-  /** `stop`, `live` or `off`. */
-  method: "belt.backup",
-  /** Commands for `sh` in its container: one prints its data, the other reads that. */
-  dump: "belt.backup.dump",
-  load: "belt.backup.load",
-  /** The path of the volume that the dump stands for, if it writes several. */
-  path: "belt.backup.path",
-} as const;
+export { backupLabels };
 
 /** Volumes of one machine that are backed up at one moment, because a service has them all. */
 export interface Unit {

@@ -89,7 +89,7 @@ export async function backUpVolumes(
     }
   };
   let seen = await survey(context, signal);
-  const halted = seen.services.filter(({ service }) => service.goal.haltedBy === backupCommand);
+  const halted = haltedIn(seen);
   for (const { name, spec } of halted)
     await attempt(machineOfHost(seen, haltOf(spec)?.node ?? ""), () => resume(context, seen, [name], signal));
   if (halted.length > 0) seen = await survey(context, signal);
@@ -258,10 +258,15 @@ ${isLive ? forgive : ""}
 say id "$(sed -n 's/^snapshot \\([0-9a-f]*\\) saved$/\\1/p' "$job/out")"`;
 }
 
+/** The services that a backup has stopped. */
+function haltedIn({ services }: Survey): Survey["services"] {
+  return services.filter(({ service }) => service.goal.haltedBy === backupCommand);
+}
+
 /** Starts services again that a backup has stopped, on the node with their data. */
-async function resume(
+export async function resume(
   context: ClusterContext,
-  seen: Survey,
+  seen: Pick<Survey, "managers">,
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
@@ -283,7 +288,7 @@ async function resume(
 }
 
 /** The name of the machine with this host name; the host name itself if its node is gone. */
-function machineOfHost({ managers }: Survey, hostname: string): string {
+function machineOfHost({ managers }: Pick<Survey, "managers">, hostname: string): string {
   return machineNameOf(managers.observed.nodes.find((node) => node.hostname === hostname) ?? { hostname });
 }
 
