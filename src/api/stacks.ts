@@ -37,8 +37,9 @@ export interface Stacks {
   remove(name: string, options: Pick<StackOptions, "timeoutMs">, signal: AbortSignal): Promise<Outcome>;
 }
 
-/** Commands on stacks and services, and repairs, soon give the lock up, so a pipeline is not refused for them. */
-export const patience: Patience = ({ command }) => (/^belt (?:stack |service |watch$)/.test(command) ? 600_000 : 0);
+/** Commands on stacks and services, backups of volumes and repairs soon give the lock up, so a pipeline is not refused for them. */
+export const patience: Patience = ({ command }) =>
+  /^belt (?:stack |service |volume (?:backup|verify)$|watch$)/.test(command) ? 600_000 : 0;
 
 /** The stacks of an open cluster. Each operation is loaded at first use. */
 export function stacksOn(context: ClusterContext): Stacks {

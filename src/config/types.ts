@@ -132,6 +132,7 @@ export interface BackupSpec {
 export interface VolumeBackupSpec extends Pick<BackupSpec, "to" | "everyMs" | "keep"> {
   readonly endpoint?: string | undefined;
   readonly hostKey?: string | undefined;
+  readonly verifyEveryMs?: number | undefined;
 }
 
 /** How the watcher heals a cluster. */

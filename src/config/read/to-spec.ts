@@ -137,8 +137,11 @@ function backupOf({ volumes, ...backup }: NonNullable<ClusterFile["backup"]>): C
     ...rest,
     ...(every === undefined ? {} : { everyMs: parseDurationMs(every) }),
   });
-  const to = volumes?.to ?? `${backup.to.replace(/\/+$/, "")}/volumes`;
-  return { ...timed(backup), ...(volumes && { volumes: { ...timed(volumes), to } }) };
+  if (!volumes) return timed(backup);
+  const { verifyEvery, ...rest } = volumes;
+  const verifying = verifyEvery !== undefined && { verifyEveryMs: parseDurationMs(verifyEvery) };
+  const to = volumes.to ?? `${backup.to.replace(/\/+$/, "")}/volumes`;
+  return { ...timed(backup), volumes: { ...timed(rest), ...verifying, to } };
 }
 
 function hooksOf({ timeout, ...commands }: NonNullable<ClusterFile["hooks"]>): ClusterSpec["hooks"] {

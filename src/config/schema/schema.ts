@@ -179,6 +179,11 @@ const volumeBackups = z
     every: interval
       .optional()
       .describe("How often belt watch backs up all volumes; at least 10m. belt status warns when that is overdue."),
+    verifyEvery: interval
+      .optional()
+      .describe(
+        "How often belt watch runs belt volume verify; at least 10m. belt status warns when that has failed or is overdue.",
+      ),
     keep: keepRule.optional().describe("Which backups of each volume are kept, as in backup.keep. Default: all."),
   })
   .refine(({ to, hostKey }) => !to?.startsWith("sftp://") || hostKey !== undefined, {

@@ -47,8 +47,10 @@ export class LockTurn implements AsyncDisposable {
   }
 
   /** Takes the lock, and reads what others have written to the journal. @throws BeltError `guard.lock` */
-  async take(): Promise<void> {
-    this.#follow(await this.#take());
+  async take(): Promise<ClusterLock["holder"]> {
+    const lock = await this.#take();
+    this.#follow(lock);
+    return lock.holder;
   }
 
   /**
@@ -57,8 +59,7 @@ export class LockTurn implements AsyncDisposable {
    * @throws BeltError `guard.lock` if it does not get the lock back.
    */
   async aside<T>(waiting: Promise<T>, keep: Keep | undefined, signal: AbortSignal): Promise<T> {
-    const context = this.#context;
-    const { clock, lockWaitMs = 0 } = context.deps;
+    const { clock } = this.#context.deps;
     const ended = Promise.allSettled([waiting]);
     const done = new AbortController();
     const late = clock.sleep(asideMs.after, done.signal).catch(() => {});
@@ -66,11 +67,26 @@ export class LockTurn implements AsyncDisposable {
     if (isSoon) return await waiting;
     const [kept] = await Promise.allSettled([this.#lock && keep?.(this.#lock.holder)]);
     if (kept.status === "rejected") return await waiting;
-    // To other commands, open intents without a lock are those of an interrupted one.
-    await context.journal.closeOwn();
-    await this[Symbol.asyncDispose]();
+    await this.release();
     await ended;
     signal.throwIfAborted();
+    await this.retake(signal);
+    return await waiting;
+  }
+
+  /** Gives the lock up, if it is held. */
+  async release(): Promise<void> {
+    // To other commands, open intents without a lock are those of an interrupted one.
+    if (this.#lock) await this.#context.journal.closeOwn();
+    await this[Symbol.asyncDispose]();
+  }
+
+  /** Waits for the lock, unless it is held. An interrupted command, which only tidies up, tries once. @throws BeltError `guard.lock` */
+  async retake(outer: AbortSignal): Promise<void> {
+    if (this.#lock) return;
+    const context = this.#context;
+    const { lockWaitMs = 0 } = context.deps;
+    const signal = outer.aborted ? new AbortController().signal : outer;
     const takeAgain = async (): Promise<void> => {
       try {
         const lock = await this.#take();
@@ -83,8 +99,7 @@ export class LockTurn implements AsyncDisposable {
         throw error;
       }
     };
-    await whenFree(context, () => Math.max(asideMs.back, lockWaitMs), signal, takeAgain);
-    return await waiting;
+    await whenFree(context, () => (outer.aborted ? 0 : Math.max(asideMs.back, lockWaitMs)), signal, takeAgain);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -3,6 +3,7 @@ import { makeHome, setCurrentCluster } from "../../state/home/home.ts";
 import { journalVersion } from "../../state/journal/records.ts";
 import { freeReserve, keepReserve } from "../../state/journal/reserve.ts";
 import type { Outcome } from "../../state/result.ts";
+import type { Holder } from "../../state/store.ts";
 import { storedDescription } from "../../state/stored-spec.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
@@ -59,6 +60,12 @@ export interface Held {
   readonly takeBack: () => Promise<void>;
   /** Gives the lock up while something that changes nothing takes long. */
   readonly aside: <T>(waiting: Promise<T>, keep?: Keep) => Promise<T>;
+  /** Gives the lock up until `relock`, or the end of the work. Meanwhile `aside` only waits, and the journal cannot be written. */
+  readonly unlock: () => Promise<void>;
+  /** Waits for the lock, unless it is held. What the command knows of the cluster may be old afterwards. */
+  readonly relock: () => Promise<void>;
+  /** Who holds the lock, for leases that outlast it. */
+  readonly holder: Holder;
   /** The command's signal, which is also aborted if the lock is lost. */
   readonly signal: AbortSignal;
 }
@@ -109,7 +116,7 @@ async function runOnce<Result extends Outcome>(
   }
   await openKeys(context, operation);
   await using turn = new LockTurn(context, { command, isStrict: takesAway, isFenced });
-  await turn.take();
+  const holder = await turn.take();
   if (!operation.endsRestore && !endsCluster) refuseHalfRestored(context.journal.state, context.spec.name);
   const { spec } = context;
   if (writes && !endsCluster) await keepReserve(context.folder, spec.machines.length);
@@ -164,8 +171,11 @@ async function runOnce<Result extends Outcome>(
       await begin({ ...context, spec: before.spec });
       await share(before);
     };
-    const aside: Held["aside"] = (waiting, keep) => (writes ? turn.aside(waiting, keep, signal) : waiting);
-    const outcome = await work({ context, save, takeBack, aside, signal: held });
+    const aside: Held["aside"] = (waiting, keep) => (writes && turn.lock ? turn.aside(waiting, keep, signal) : waiting);
+    const unlock: Held["unlock"] = async () => (writes ? await turn.release() : undefined);
+    const relock: Held["relock"] = () => turn.retake(signal);
+    const outcome = await work({ context, save, takeBack, aside, unlock, relock, holder, signal: held });
+    await relock();
     const isDone = outcome.kind === "done" || outcome.kind === "unchanged";
     const isWhole = appliesFile && !operation.isPartial;
     // An `up` without changes has just compared the balancer and the records.

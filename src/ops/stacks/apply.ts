@@ -1,6 +1,7 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
+import { keepingStack } from "../../core/run/stack-lease.ts";
 import type { Outcome } from "../../state/result.ts";
 import { isNameTaken } from "../../swarm/api/refusal.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
@@ -37,7 +38,6 @@ import { isSameNetwork } from "./compare/networks.ts";
 import { type Awaited, concludeSettled, converge, isSettled } from "./converge.ts";
 import { differences, fieldChanges, isRunTime, replacesTasks } from "./differences.ts";
 import { imageChanges } from "./history.ts";
-import { keepingStack } from "./lease.ts";
 import { stagesOf } from "./migrations.ts";
 import { loginHash, type StackPlan } from "./plan.ts";
 import { push } from "./push.ts";

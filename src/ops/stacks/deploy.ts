@@ -1,5 +1,6 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
 import { openSwarm } from "../../core/observe/open-swarm.ts";
+import { requireUnleased } from "../../core/run/stack-lease.ts";
 import type { Outcome } from "../../state/result.ts";
 import { readStack, withConfigs } from "../../swarm/stacks/live.ts";
 import { reportOf } from "../../util/finding.ts";
@@ -9,7 +10,6 @@ import { Disks } from "./compare/disks.ts";
 import { findingText } from "./compare/finding.ts";
 import { convertStack, requireStackName } from "./compose/convert.ts";
 import { desiredStack } from "./desired.ts";
-import { requireUnleased } from "./lease.ts";
 import { diffOf, planStack, type StackPlan } from "./plan.ts";
 import { nodesRunning, sampler } from "./sample.ts";
 import { selectServices } from "./select.ts";

@@ -2,6 +2,7 @@ import { emit, type LiveCluster } from "../../core/context.ts";
 import { type OpenSwarm, openSwarm } from "../../core/observe/open-swarm.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
+import { requireUnleased } from "../../core/run/stack-lease.ts";
 import type { Outcome } from "../../state/result.ts";
 import { listTasks } from "../../swarm/api/task-details.ts";
 import type { RawObject } from "../../swarm/engine.ts";
@@ -13,7 +14,6 @@ import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { isReadOnly } from "../../util/read-only.ts";
 import { requireStackName } from "./compose/convert.ts";
-import { requireUnleased } from "./lease.ts";
 
 /** Removes something from the swarm, and tells whether it was there. */
 export async function removeObject(

@@ -2,7 +2,7 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
 import { readEvidence } from "../../core/observe/judge-services.ts";
 import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
-import type { RawObject, ServiceSpecs, SwarmNode } from "../../swarm/engine.ts";
+import type { RawObject, ServiceSpecs, SwarmNode, SwarmTask } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { haltedSpec, haltOf, namesNode, pinnedSpec, resumedSpec } from "../../swarm/tasks/data-spec.ts";
 import { type Judged, judgeAll } from "../../swarm/tasks/judge.ts";
@@ -63,6 +63,7 @@ export class ServiceGroup {
   readonly #context: LiveCluster;
   readonly #managers: OpenSwarm;
   readonly #names: readonly string[];
+  #judged: readonly Judged[] = [];
 
   constructor(context: LiveCluster, managers: OpenSwarm, names: readonly string[]) {
     [this.#context, this.#managers, this.#names] = [context, managers, names];
@@ -76,6 +77,15 @@ export class ServiceGroup {
   ): Promise<void> {
     const tasks = await this.#managers.tasks.list(host.node?.id, signal);
     await this.change((spec) => haltedSpec(spec, { command, node: host.node?.hostname ?? host.name }), signal);
+    await this.awaitStopped(host, { volumes, tasks }, signal);
+  }
+
+  /** The wait of {@link halt}, which needs no lock. `tasks` are those that the node had before. */
+  async awaitStopped(
+    host: VolumeHost,
+    { volumes, tasks }: { readonly volumes: readonly string[]; readonly tasks: readonly SwarmTask[] },
+    signal: AbortSignal,
+  ): Promise<void> {
     const running = () =>
       host
         .usersOf(volumes)
@@ -114,18 +124,24 @@ export class ServiceGroup {
    * @returns why one does not; or else since when they all do, by the clock's `elapsed`.
    */
   async judge(expected: readonly string[], timeoutMs: number, signal: AbortSignal): Promise<string | number> {
+    const verdict = await this.awaitSteady(expected, timeoutMs, signal);
+    await this.settle(signal);
+    return verdict;
+  }
+
+  /** The wait of {@link judge}, which needs no lock. */
+  async awaitSteady(expected: readonly string[], timeoutMs: number, signal: AbortSignal): Promise<string | number> {
     const { deps } = this.#context;
     const lasted = stopwatch(deps);
     let earlier: ReadonlySet<string> | undefined;
     let lacking = "";
-    let all: readonly Judged[] = [];
     const verdict = await poll(
       deps,
       { ms: timeoutMs + steadyMs, everyMs: 250, what: () => lacking },
       signal,
       async () => {
-        all = judgeAll(await readEvidence(this.#managers, signal));
-        const own = all.filter(({ service }) => expected.includes(service.name));
+        this.#judged = judgeAll(await readEvidence(this.#managers, signal));
+        const own = this.#judged.filter(({ service }) => expected.includes(service.name));
         if (own.length === 0) return deps.clock.elapsed();
         earlier ??= new Set(own.flatMap(({ failures }) => failures.map(({ id }) => id)));
         lacking = `${expected.join(", ")} must keep running for ${steadyMs / 1000} s`;
@@ -141,12 +157,15 @@ export class ServiceGroup {
         return ranMs >= steadyMs && deps.clock.elapsed() - ranMs;
       },
     );
-    // One more write, or Docker's own rollback would stop them again. But the scheduler would forget a task that waits for a node.
+    return verdict ?? lacking;
+  }
+
+  /** One more write, or Docker's own rollback would stop them again. But the scheduler would forget a task that waits for a node. */
+  async settle(signal: AbortSignal): Promise<void> {
     const isSettled = ({ id, previous = {} }: ServiceSpecs) =>
-      haltOf(previous) && all.some(({ service, state }) => service.id === id && state === "done");
+      haltOf(previous) && this.#judged.some(({ service, state }) => service.id === id && state === "done");
     await this.#write((now) => (isSettled(now) ? keepingPrevious(now) : undefined), signal);
     await this.#context.journal.closeOpen(({ on }) => this.#names.some((name) => on === `${ofService}${name}`));
-    return verdict ?? lacking;
   }
 
   /** Rewrites their specs, and keeps what `belt rollback` returns to. */

@@ -7,12 +7,18 @@ import type { RawObject } from "../engine.ts";
 import { objectAt, present, withLabel } from "./previous-spec.ts";
 
 /** The label of a service that is scaled to 0 while its volumes are copied. */
-const haltLabel = "belt.halted";
+export const haltLabel = "belt.halted";
 
 /** The label of a service that is tied to the node to which its volumes were moved. */
 const pinLabel = "belt.pinned";
 
-const haltSchema = z.object({ command: z.string(), node: z.string(), replicas: z.number() });
+const haltSchema = z.object({
+  command: z.string(),
+  node: z.string(),
+  replicas: z.number(),
+  /** The name of the lease that the command renews while it lives. Without one, it holds the cluster's lock. */
+  lease: z.string().optional(),
+});
 
 /** The command that has stopped a service, the node with its data, and how many replicas it had. */
 export type Halt = Readonly<z.infer<typeof haltSchema>>;

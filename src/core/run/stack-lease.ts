@@ -1,9 +1,6 @@
-/** A command that gives the cluster's lock up while it waits for tasks keeps its stack with a lease, which is a config of the stack. */
+/** A command that gives the cluster's lock up while it waits for tasks, or copies their files, keeps its stack with a lease, which is a config of the stack. */
 
 import { z } from "zod";
-import type { LiveCluster } from "../../core/context.ts";
-import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
-import type { Held } from "../../core/run/under-lock.ts";
 import { hasEnded, LockHeld } from "../../state/lock/folder-lock.ts";
 import type { Holder } from "../../state/store.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
@@ -15,8 +12,13 @@ import { withDeadline } from "../../util/async/deadline.ts";
 import { randomHex } from "../../util/random.ts";
 import { isReadOnly } from "../../util/read-only.ts";
 import { parseJson } from "../../util/text/json.ts";
+import type { LiveCluster } from "../context.ts";
+import type { OpenSwarm } from "../observe/open-swarm.ts";
+import type { Keep } from "./lock-turn.ts";
+import type { Held } from "./under-lock.ts";
 
-const leaseLabel = "belt.lease-of-stack";
+/** The label of the configs that are leases. */
+export const leaseLabel = "belt.lease-of-stack";
 const renewEveryMs = 20_000;
 const releaseMs = 3000;
 
@@ -33,12 +35,16 @@ const leaseSchema = z.object({
 });
 
 type Lease = z.infer<typeof leaseSchema>;
+type Leased = Pick<SwarmConfig, "id" | "labels" | "name">;
 type Context = Pick<LiveCluster, "deps">;
 
 /** Removes the leases that killed commands have left. @throws LockHeld if another command is at work on the stack. */
 export async function requireUnleased(
   context: Context,
-  { managers, live }: { readonly managers: OpenSwarm; readonly live: LiveStack },
+  {
+    managers,
+    live,
+  }: { readonly managers: OpenSwarm; readonly live: Pick<LiveStack, "name"> & { readonly objects: readonly Leased[] } },
   signal: AbortSignal,
 ): Promise<void> {
   if (isReadOnly()) return;
@@ -59,6 +65,16 @@ export function keepingStack(
   { managers, stack, aside }: Pick<Held, "aside"> & { readonly managers: OpenSwarm; readonly stack: string },
   outer: AbortSignal,
 ): Pick<Held, "aside"> & AsyncDisposable {
+  const lease = stackLease(context, { managers, stack }, outer);
+  return { aside: (waiting) => aside(waiting, lease.take), [Symbol.asyncDispose]: lease[Symbol.asyncDispose] };
+}
+
+/** A lease that is renewed from `take` until it is disposed. */
+export function stackLease(
+  context: Context,
+  { managers, stack }: { readonly managers: OpenSwarm; readonly stack: string },
+  outer: AbortSignal,
+): { readonly name: string; readonly take: Keep } & AsyncDisposable {
   const { clock } = context.deps;
   const name = `belt-${stack.slice(0, 40)}-lease-${randomHex(3)}`;
   const ended = new AbortController();
@@ -88,7 +104,8 @@ export function keepingStack(
     if (own) await managers.configs.remove(own.id, inner);
   };
   return {
-    aside: (waiting) => aside(waiting, take),
+    name,
+    take,
     [Symbol.asyncDispose]: async () => {
       ended.abort();
       if (!renewing) return;
@@ -99,12 +116,17 @@ export function keepingStack(
   };
 }
 
-async function findLease(manager: ManagerApi, name: string, signal: AbortSignal): Promise<SwarmConfig | undefined> {
+/** The lease of this name, alive or not. */
+export async function findLease(
+  manager: ManagerApi,
+  name: string,
+  signal: AbortSignal,
+): Promise<SwarmConfig | undefined> {
   return (await manager.configs.list(leaseLabel, signal)).find((one) => one.name === name);
 }
 
 /** Who has a lease; `undefined` if it has expired, or its process has ended. */
-async function holderOf(
+export async function holderOf(
   context: Context,
   manager: ManagerApi,
   { labels }: Pick<SwarmConfig, "labels">,
