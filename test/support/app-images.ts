@@ -16,7 +16,7 @@ interface Recipe {
 
 const data = "/var/lib/postgresql/data";
 
-const recipes: Readonly<Record<Name, Recipe>> = {
+export const recipes: Readonly<Record<Name, Recipe>> = {
   nginx: {
     fill: `take usr/sbin/nginx
 mkdir -p var/lib/nginx var/log/nginx
@@ -32,7 +32,7 @@ ln -s /dev/stderr var/log/nginx/error.log`,
   postgres: {
     fill: `version=$(ls "$unpacked/usr/lib/postgresql")
 home=usr/lib/postgresql/$version
-for program in postgres initdb psql pg_dump pg_isready; do take $home/bin/$program; ln -s /$home/bin/$program bin/; done
+for program in postgres initdb psql pg_dump pg_dumpall pg_ctl pg_isready; do take $home/bin/$program; ln -s /$home/bin/$program bin/; done
 take $home/lib/plpgsql.so $home/lib/dict_snowball.so
 mkdir -p usr/share/postgresql usr/share/zoneinfo run/postgresql .${data}
 cp -r "$unpacked/usr/share/postgresql/$version" usr/share/postgresql/
@@ -67,13 +67,16 @@ mkdir data`,
 };
 
 /** Unpacks the servers, and those of their libraries that this host lacks. Nothing is installed. */
-const unpack = `needed() { apt-get -s install --no-install-recommends "$@" nginx postgresql redis-server | awk '/^Inst/ { print $2 }'; }
+const unpack = ({
+  packages,
+  unpacked,
+}: ImageSet<string>) => `needed() { apt-get -s install --no-install-recommends "$@" ${packages} | awk '/^Inst/ { print $2 }'; }
 download() {
   apt-get download -q -o APT::Sandbox::User=root \\
-    $(needed -o Dir::State::status=/dev/null | grep -E '^(nginx|redis-tools|postgresql-(client-)?[0-9])') \\
+    $(needed -o Dir::State::status=/dev/null | grep -E '^(${unpacked})') \\
     $(needed | grep ^lib | grep -vE 'llvm|z3|perl')
 }
-download && ls nginx_* || { apt-get update -q; download; }
+download && ls ${packages.split(" ")[0]}* || { apt-get update -q; download; }
 for package in *.deb; do dpkg-deb -x "$package" unpacked; done`;
 
 /** Busybox, the users, and `take`, which copies programs with their libraries. */
@@ -103,20 +106,33 @@ printf '%s\\n' root:x:0: postgres:x:70: nogroup:x:65534: > etc/group`;
  * - redis has no password.
  */
 export async function appImages(): Promise<Readonly<Record<Name, string>>> {
-  const version = sha256(await readFile(import.meta.filename)).slice(0, 12);
-  const cache = path.resolve(import.meta.dirname, "../../node_modules/.cache/app-images", version);
-  if (!existsSync(cache)) await build(cache);
-  const tar = (name: Name): string => path.join(cache, `${name}.tar`);
-  return { nginx: tar("nginx"), postgres: tar("postgres"), redis: tar("redis") };
+  const unpacked = "nginx|redis-tools|postgresql-(client-)?[0-9]";
+  return await imagesOf({ packages: "nginx postgresql redis-server", unpacked, recipes });
 }
 
-async function build(cache: string): Promise<void> {
+/** Images that are built and cached together. */
+interface ImageSet<Key extends string> {
+  readonly packages: string;
+  /** A pattern for the packages whose files the recipes take. */
+  readonly unpacked: string;
+  readonly recipes: Readonly<Record<Key, Recipe>>;
+}
+
+export async function imagesOf<Key extends string>(set: ImageSet<Key>): Promise<Readonly<Record<Key, string>>> {
+  const version = sha256((await readFile(import.meta.filename)) + JSON.stringify(set)).slice(0, 12);
+  const cache = path.resolve(import.meta.dirname, "../../node_modules/.cache/app-images", version);
+  if (!existsSync(cache)) await build(set, cache);
+  const tars = Object.keys(set.recipes).map((name) => [name, path.join(cache, `${name}.tar`)]);
+  return Object.fromEntries(tars);
+}
+
+async function build(set: ImageSet<string>, cache: string): Promise<void> {
   await mkdir(path.dirname(cache), { recursive: true });
   const work = await mkdtemp(`${cache}-`);
   try {
     await mkdir(path.join(work, "tars"));
-    await shell(unpack, work);
-    for (const [name, recipe] of Object.entries(recipes)) await buildImage(name, recipe, path.join(work, name));
+    await shell(unpack(set), work);
+    for (const [name, recipe] of Object.entries(set.recipes)) await buildImage(name, recipe, path.join(work, name));
     await rename(path.join(work, "tars"), cache).catch((error: unknown) => {
       if (!existsSync(cache)) throw error; // otherwise another test was faster
     });
