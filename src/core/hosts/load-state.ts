@@ -1,4 +1,5 @@
 import type { Connection, ExecOptions } from "../../ssh/connection.ts";
+import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { Engine } from "../../swarm/engine.ts";
 import { inventoryOf, type SwarmItem } from "../../swarm/inventory.ts";
 import { openRaftRecord } from "../../swarm/node-key.ts";
@@ -29,6 +30,9 @@ const unpack = `tar -C "$1" --keep-directory-symlink -xf - ${parts}`;
 const copyOwn = `${findRoot}
 tar -C "$root" --exclude '*.tmp' -cSf - ${parts} | ${unpack}`;
 
+/** Freezes a throwaway engine, and prints its state. A write that has begun gets a moment to end. */
+const pack = `systemctl kill -s STOP "$(basename "\${1%/*}")" && sleep 0.3 && tar -C "$1" --exclude '*.tmp' -czhSf - ${parts}`;
+
 const keyFile = '"$1/swarm/certificates/swarm-node.key"';
 
 /** Asks for a new key for the log, for which the engine writes a snapshot as soon as it has read the whole log. */
@@ -53,14 +57,45 @@ export function loadState(connection: Connection, loading: Loading, signal: Abor
   return unguarded(() => loadInThrowaway(connection, loading, signal)); // the plan of a recovery needs it
 }
 
-async function loadInThrowaway(
+/**
+ * Changes a copy of a manager's state in a throwaway engine, where no task can start. `change` tells whether it has changed anything,
+ * and must be quick: after half a minute, the swarm gives up its workers' tasks.
+ *
+ * @returns the new copy, if there is a change.
+ * @throws BeltError `ssh.*`, `engine.*`, `swarm.locked`
+ */
+export async function editState(
   connection: Connection,
-  { archive, unlockKeys, clock }: Loading,
+  loading: Loading,
+  change: (engine: Engine) => Promise<boolean>,
   signal: AbortSignal,
-): Promise<Loaded> {
-  await using throwaway = await startThrowaway(connection, clock, signal);
+): Promise<Buffer | undefined> {
+  await using throwaway = await startThrowaway(connection, loading.clock, signal);
   const { engine, rootFolder } = throwaway;
-  const run = (text: string, options: Partial<ExecOptions>) =>
+  const run = await unpackInto(connection, rootFolder, loading, signal);
+  await engine.swarm.startAlone({ ...loopback, autolock: loading.unlockKeys.length > 0 }, signal);
+  if (!(await change(engine))) return undefined;
+  // The log says that an entry is committed only with the next one, and a swarm that is started alone drops all others.
+  await despiteConflicts(async () => {
+    const { labels, version } = await engine.swarm.inspect(signal);
+    await engine.swarm.setLabels(labels, version, signal);
+  });
+  const chunks: Buffer[] = [];
+  const { code } = await run(pack, { collect: false, onStdout: (chunk) => void chunks.push(chunk) });
+  if (code === 0) return Buffer.concat(chunks);
+  throw new BeltError("ssh.command-failed", `${connection.name}: cannot copy the changed state of the swarm`);
+}
+
+/** Runs a script with a throwaway engine's data folder as `$1`. */
+type Run = (text: string, options: Partial<ExecOptions>) => ReturnType<Connection["exec"]>;
+
+async function unpackInto(
+  connection: Connection,
+  rootFolder: string,
+  { archive, unlockKeys }: Loading,
+  signal: AbortSignal,
+): Promise<Run> {
+  const run: Run = (text, options) =>
     connection.exec(["sh", "-c", text, "belt-load", rootFolder], {
       sudo: true,
       deadlineMs: 600_000,
@@ -72,6 +107,13 @@ async function loadInThrowaway(
   if (code !== 0)
     throw new BeltError("ssh.command-failed", `${connection.name}: cannot unpack the swarm's state: ${stderr.trim()}`);
   if (unlockKeys.length > 0) await openNodeKey(connection, { rootFolder, unlockKeys }, signal);
+  return run;
+}
+
+async function loadInThrowaway(connection: Connection, loading: Loading, signal: AbortSignal): Promise<Loaded> {
+  await using throwaway = await startThrowaway(connection, loading.clock, signal);
+  const { engine, rootFolder } = throwaway;
+  const run = await unpackInto(connection, rootFolder, loading, signal);
   // An engine that fails before this says nothing about the state.
   await Promise.all([
     engine.version(signal),

@@ -27,7 +27,8 @@ export async function reportFailing(
   if (failed.length === 0) return [];
   const failing = new Set<string>();
   for (const judged of judgeAll(await readEvidence(managers, signal))) {
-    const { id, name } = judged.service;
+    const { id, name, goal } = judged.service;
+    if (goal.awaits) continue;
     const own = failed.filter(({ serviceId }) => serviceId === id);
     const byNode = Map.groupBy(own, ({ nodeId }) => nodeId);
     for (const node of observed.nodes) {

@@ -12,6 +12,7 @@ import {
 import { swarmAddresses } from "../../core/hosts/advertise.ts";
 import { recordRunning } from "../../core/hosts/cluster-engine.ts";
 import { readHostFacts } from "../../core/hosts/inspect/host-facts.ts";
+import { editState } from "../../core/hosts/load-state.ts";
 import { hasSecondEngine } from "../../core/hosts/second-engine.ts";
 import { openNodeKey, putSwarmState, swarmTraces, usualRoot } from "../../core/hosts/swarm-state.ts";
 import { leaderAmong } from "../../core/observe/leader.ts";
@@ -27,6 +28,7 @@ import type { Machine } from "../../providers/provider.ts";
 import type { Backup } from "../../state/bundle.ts";
 import type { Outcome } from "../../state/result.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
+import type { Engine } from "../../swarm/engine.ts";
 import { clusterLabel } from "../../swarm/identity.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
@@ -42,7 +44,10 @@ import { requireManagers } from "../recovery/plan.ts";
 import { probeManager, type Watching, watchSwarm } from "../recovery/watch-swarm.ts";
 import { upgradeSender } from "../rollout/packages.ts";
 import { reportFailing } from "./after-restore.ts";
+import { alsoGone } from "./also-gone.ts";
+import { followPins } from "./follow-pins.ts";
 import { managersOf, noManagerLeft, possibleHolders } from "./managers.ts";
+import { askMachines, haltWithoutData, mayHaveVolumeBackups, startWithData } from "./missing-data.ts";
 import { renewAddress } from "./renew-address.ts";
 import { followRotations, reportKeys } from "./rotated-keys.ts";
 
@@ -64,6 +69,10 @@ interface Restoring extends Allowing {
 export interface RestoreOutcome extends Outcome {
   /** The services whose tasks keep failing since. */
   readonly failing?: readonly string[];
+  /** The services that are stopped until their data is restored, and the command that restores it. */
+  readonly waiting?: { readonly services: readonly string[]; readonly command: string };
+  /** What else the cluster has lost, each as a sentence with its command. */
+  readonly gone?: readonly string[];
 }
 
 /**
@@ -106,8 +115,11 @@ export async function restoreSwarm(
   const workers = running(machines).filter(({ name }) => !notWorkers.has(name));
   if (!begun?.hasOthers) {
     const machine = begun?.machine ?? choose(present(managers, machines), backup);
+    const nodes = running(machines).filter(({ name }) => !outside.includes(name));
+    const witnesses = mayHaveVolumeBackups(context, whole) && (await askMachines(context, nodes, signal));
+    const halt = witnesses ? (engine: Engine) => haltWithoutData(context, { engine, witnesses }, signal) : undefined;
     await results.phase(machine.name, "join", () =>
-      startFrom(context, { machine, workers, backup, allowBadEngine }, signal),
+      startFrom(context, { machine, workers, backup, halt, allowBadEngine }, signal),
     );
   }
   await context.journal.closeOpen(isRestore);
@@ -196,11 +208,21 @@ async function bringUpRest(
     const message = `keep ${compressNames(mayReturn)} powered off until removed or wiped: a lost manager that starts again would run the old swarm beside the restored one`;
     emit(context, { event: "note", message });
   }
+  const former = swarm.nodes;
+  const isUp = end.failures.length === 0;
+  if (isUp) await followPins(context, { former, manager: backup.swarm.machine }, signal);
+  const data = isUp && mayHaveVolumeBackups(context, backup) ? await startWithData(context, backup, signal) : undefined;
   const watch = { ...watching, results: end, givenUp: new Set(lost), kept: backup.swarm.stored };
   if (end.failures.length === 0) await watchSwarm(context, watch, signal);
   const failing = end.failures.length === 0 ? await reportFailing(context, { earlier, results: end }, signal) : [];
   if (machine && end.failures.length === 0) await probeManager(context, { machine, results: end }, signal);
-  return { ...conclude(context, end, members, again), failing };
+  const gone = isUp ? await alsoGone(context, { backup, former }, signal) : [];
+  return {
+    ...conclude(context, end, members, again),
+    failing,
+    gone,
+    ...(data?.next && { waiting: { services: data.waiting, command: data.next } }),
+  };
 }
 
 /** Later commands read the file with the values of this one. What only the backup has allowed is not kept. */
@@ -302,12 +324,14 @@ interface Start extends Allowing {
   readonly machine: Machine;
   readonly workers: readonly Machine[];
   readonly backup: SwarmBackup;
+  /** Halts the services that must not start, and tells whether there are any. */
+  readonly halt: ((engine: Engine) => Promise<boolean>) | undefined;
 }
 
 /** Starts the swarm from the backup on one manager, at its own address. */
 async function startFrom(
   context: ClusterContext,
-  { machine, workers, backup, allowBadEngine }: Start,
+  { machine, workers, backup, halt, allowBadEngine }: Start,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
   const session = await reach(context, machine, signal);
@@ -318,18 +342,33 @@ async function startFrom(
     machine,
     await readHostFacts(connection, context.deps.clock, signal),
   );
+  const unlockKeys = backup.unlockKey === undefined ? [] : [new Secret(backup.unlockKey)];
+  let haltsLate = false;
+  // The halts are in the state before a real engine sees it, so that no task comes first, even if belt is killed.
+  const withHalts = async (archive: Buffer): Promise<Buffer> => {
+    try {
+      const loading = { archive, unlockKeys, clock: context.deps.clock };
+      return (halt && (await editState(connection, loading, halt, signal))) ?? archive;
+    } catch (error) {
+      if (signal.aborted || !isBeltError(error, "ssh.command-failed")) throw error;
+      const message = `services whose data is missing may run for a moment before belt stops them: ${error.message}`;
+      emit(context, { event: "note", message });
+      haltsLate = true;
+      return archive;
+    }
+  };
   const work = async (): Promise<void> => {
     if (!(await hasSecondEngine(connection, rootFolder, signal)) && !(await leads(session, signal))) {
       if ((await engine.info(signal)).swarm.state === "inactive") {
-        const archive = Buffer.from(backup.archive, "base64");
+        const archive = await withHalts(Buffer.from(backup.archive, "base64"));
         const isMoved = backup.address !== addresses.advertiseAddress; // then it sends its snapshot to a second engine
         if (isMoved && !allowBadEngine) await upgradeSender(context, session, archive, signal);
         await putSwarmState(connection, { rootFolder, archive, at: backup.at }, signal);
       }
-      const unlockKeys = backup.unlockKey === undefined ? [] : [new Secret(backup.unlockKey)];
       const autolock = unlockKeys.length > 0;
       if (autolock) await openNodeKey(connection, { rootFolder, unlockKeys }, signal);
       await engine.swarm.startAlone({ ...addresses, autolock }, signal);
+      if (haltsLate) await halt?.(engine);
     }
     await renewAddress(context, { session, rootFolder, addresses, former: backup.address }, signal);
     await claim(context, session, signal);

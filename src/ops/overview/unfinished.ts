@@ -90,6 +90,13 @@ export async function unfinishedInSwarm(
       subject: `The move of ${move.volumes.join(", ")} to ${move.to}`,
       next: moveCommand(move),
     });
+  const waiting = services.filter(({ goal }) => goal.awaits);
+  for (const [next, some] of Map.groupBy(waiting, ({ goal }) => goal.haltedBy)) {
+    const data = [...new Set(some.flatMap(({ goal }) => goal.awaits ?? []))].sort().join(", ") || "data";
+    const names = some.map(({ name }) => name).sort();
+    const subject = `The restore of ${data}, for which ${names.join(", ")} ${names.length === 1 ? "waits" : "wait"},`;
+    work.push({ kind: "volume", subject, next });
+  }
   for (const { name, goal } of services)
     if (goal.haltedBy && work.every(({ next }) => next !== goal.haltedBy))
       work.push({ kind: "volume", subject: `The work on the volumes of ${name}`, next: goal.haltedBy });

@@ -167,7 +167,7 @@ async function check(context: LiveCluster, givenUp: ReadonlySet<string>, signal:
     const { engine } = await reach(context, machine, signal);
     const work = { ...(await readEvidence(engine, signal)), machines: () => observed };
     const judged = await judgeServices(context, work, signal);
-    const short = judged.filter(isShort);
+    const short = judged.filter((one) => isShort(one) && !one.service.goal.awaits);
     const nodes = (observed.nodes ?? []).map(({ id, status, manager }) => `${id} ${status} ${manager?.reachability}`);
     const faults = faultsAfter(context.spec, observed, givenUp);
     return {

@@ -46,6 +46,7 @@ import { removedHaveStopped, removeObject, removeUnneeded, unneededIn } from "./
 import { isUnstarted, runMigration } from "./run-migration.ts";
 import { sampler } from "./sample.ts";
 import type { StackDiff, StackOptions } from "./types.ts";
+import { waitFor, waitingSpec, waitingWarnings, waitOf } from "./waiting.ts";
 import { writeService } from "./write-service.ts";
 
 /** A plan to carry out. */
@@ -80,7 +81,8 @@ export async function applyStack(context: LiveCluster, request: Applying, signal
   const results = new RunResults(context);
   const { verdicts } = before;
   const writes = writesOf(plan, verdicts);
-  const { services, unselected } = plan.desired;
+  const { unselected } = plan.desired;
+  const services = plan.desired.services.filter((spec) => !waitFor(live, spec));
   const isStable = services.every((spec) => {
     const verdict = verdicts.get(nameOf(spec));
     return (
@@ -96,6 +98,7 @@ export async function applyStack(context: LiveCluster, request: Applying, signal
       `Fix the cause and deploy again${canRollBack ? rollbackHint(plan, undone) : ""}. All tasks: belt ps ${live.name}`;
     const written = byName(rest.writes);
     const { credentials } = plan.desired;
+    if (services.length === 0 && plan.desired.services.length > 0) return;
     if (writes.length > 0 || !isStable)
       await converge(
         context,
@@ -118,7 +121,11 @@ export async function applyStack(context: LiveCluster, request: Applying, signal
   // A rollback leaves migrations alone, and has said so.
   const kept = keeps.filter((name) => applying.restores === undefined || !isJob(live.services.get(name)?.spec ?? {}));
   const left = `services that are no longer in the Compose files were kept: ${kept.join(", ")}; to remove them, deploy with --prune`;
-  for (const message of [...findings.map(findingText), ...(kept.length > 0 && !unselected ? [left] : [])]) {
+  for (const message of [
+    ...findings.map(findingText),
+    ...waitingWarnings(live.services.values()),
+    ...(kept.length > 0 && !unselected ? [left] : []),
+  ]) {
     emit(context, { event: "note", message });
     applying.onWarning?.(message);
   }
@@ -170,7 +177,7 @@ async function migrate(
   const scope = plan.live.name;
   let { writes, before } = applying;
   const stages = stagesOf({ services: all, needs, written: new Set(byName(writes).keys()), verdicts: before.verdicts });
-  if (stages.length === 0) return { writes, before };
+  if (stages.length === 0 || [...plan.live.services.values()].some(waitOf)) return { writes, before };
   const startedMs = context.deps.clock.elapsed();
   const started: string[] = [];
   for (const services of stages) {
@@ -288,7 +295,7 @@ function writesOf({ writes, desired, live }: StackPlan, verdicts: ReadonlyMap<st
     const isStuck = state === "stuck" || isOverlooked || onlyWaits || (now !== undefined && isUnstarted(now));
     const run = isMigration(spec) ? `Run ${name}` : undefined;
     if (!now) return [{ spec, work: run ?? `Create ${name}`, restarts: false }];
-    if (!changed && !isStuck) return [];
+    if (!changed && (!isStuck || waitFor(live, spec))) return [];
     const restarts = replacesTasks(changed ?? []);
     // Any write resumes a paused update, and runs a job again.
     const mayRestart = (valueAt(spec, "TaskTemplate", "RestartPolicy", "Condition") || "any") === "any";
@@ -425,6 +432,7 @@ async function write(
       emit(context, { event: "work-started", work: one.work });
       await context.lock.assertHeld();
       await writeOne(context, applying, { ...one, live }, signal);
+      if (waitFor(live, one.spec)) emit(context, { event: "work-finished", work: one.work, effect: "changed" });
     });
   }
 }
@@ -458,8 +466,9 @@ async function writeOne(
   const force = ["TaskTemplate", "ForceUpdate"];
   const linked = withReferences(portable, (reference) => objectOf(live, reference) ?? reference);
   const spec = withValue(linked, force, Number(valueAt(before?.spec ?? {}, ...force) ?? 0) + (isForced ? 1 : 0));
-  const writing = { spec, login: desired.logins.get(name), loginHash: loginHash(desired, name) };
-  if (isMigration(spec) || before?.oneShot) return await runMigration(context, managers, writing, signal);
+  const waiting = waitingSpec(live, spec);
+  const writing = { spec: waiting ?? spec, login: desired.logins.get(name), loginHash: loginHash(desired, name) };
+  if (!waiting && (isMigration(spec) || before?.oneShot)) return await runMigration(context, managers, writing, signal);
   await despiteConflicts(async () => {
     const now = await findService(managers.calls, name, signal);
     // An earlier attempt succeeded although its reply was lost; repeating it would run the job twice.

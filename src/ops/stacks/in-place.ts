@@ -37,6 +37,7 @@ import type { StackPlan } from "./plan.ts";
 import { runMigration } from "./run-migration.ts";
 import { nodesRunning, sampler } from "./sample.ts";
 import type { ServicesPlan, StackOptions } from "./types.ts";
+import { changeWaiting, waitingWarnings, waitOf } from "./waiting.ts";
 
 /** A change to running services that needs no Compose files. */
 export type InPlace =
@@ -47,14 +48,15 @@ type Request = StackOptions & { readonly change: InPlace };
 
 /** A change that the guards have allowed. */
 interface Checked extends Comparing {
-  /** All named services, as they were found. */
+  /** The named services as they were found, apart from those that are `waiting` for their data. */
   readonly services: readonly LiveService[];
+  readonly waiting: readonly LiveService[];
   readonly warnings: readonly string[];
 }
 
 /** What {@link changeInPlace} would do. Changes nothing, and throws what that would refuse. */
 export async function planInPlace(context: LiveCluster, request: Request, signal: AbortSignal): Promise<ServicesPlan> {
-  const { plan, warnings } = await check(context, request, signal);
+  const { plan, warnings, waiting } = await check(context, request, signal);
   const restarts = request.change.kind === "restart";
   const services = plan.writes.map(({ spec, changed }) => ({
     service: nameOf(spec),
@@ -62,7 +64,9 @@ export async function planInPlace(context: LiveCluster, request: Request, signal
     restarts,
     fields: restarts ? [] : fieldChanges(changed),
   }));
-  return { services, warnings };
+  const held = waiting.map(({ name }) => ({ service: name, action: "update" as const, restarts, fields: [] }));
+  const stopped = restarts && request.allowDataLoss ? [] : waitingWarnings(waiting);
+  return { services: [...services, ...held], warnings: [...warnings, ...stopped] };
 }
 
 /**
@@ -82,6 +86,11 @@ export async function changeInPlace(
   for (const message of warnings) {
     emit(context, { event: "note", message });
     onWarning?.(message);
+  }
+  if (checked.waiting.length > 0) {
+    await changeWaiting(context, checked, request, signal);
+    results.changed = true;
+    if (services.length === 0) return conclude(context, results, [], "belt status");
   }
   const restarts = change.kind === "restart";
   const written = new Map(
@@ -124,7 +133,7 @@ export async function changeInPlace(
   const startedMs = context.deps.clock.elapsed();
   await converge(context, awaited, signal);
   if (!restarts) await untilSurplusStopped(context, { ...awaited, startedMs }, signal);
-  results.changed = written.size > 0;
+  results.changed ||= written.size > 0;
   return conclude(context, results, [], `belt ps ${names.join(" ")}`);
 }
 
@@ -134,12 +143,13 @@ async function check(context: LiveCluster, request: Request, signal: AbortSignal
   const managers = await openSwarm(context, signal);
   const all = await listServices(managers.calls, {}, signal);
   const known = all.map(({ name }) => name);
-  const services = names.map((name) => {
+  const named = names.map((name) => {
     const service = all.find((one) => one.name === name);
     if (!service) throw noSuchName(visibleLine(name), known, "service");
     refuseUnsuited(service, change);
     return service;
   });
+  const { services = [], waiting = [] } = Object.groupBy(named, (one) => (waitOf(one) ? "waiting" : "services"));
   const before = await sampler(context, managers, names)(signal, Promise.resolve(services));
   const nodesOf = (name: string) => nodesRunning(before, managers.observed.nodes, name);
   const plan = planOf(context, { change, services, all, nodesOf });
@@ -148,7 +158,7 @@ async function check(context: LiveCluster, request: Request, signal: AbortSignal
   refuseFindings(names, findings, request);
   for (const message of plan.desired.services.flatMap((spec) => remarksOn(spec, change)))
     emit(context, { event: "note", message });
-  return { ...comparing, services, warnings: findings.map(findingText) };
+  return { ...comparing, services, waiting, warnings: findings.map(findingText) };
 }
 
 function refuse(message: string, hint: string): never {
@@ -164,11 +174,12 @@ function namesIn(change: InPlace): readonly string[] {
   return names;
 }
 
-function refuseUnsuited({ name, spec }: LiveService, { kind }: InPlace): void {
-  refuseHalted(spec);
+function refuseUnsuited(service: LiveService, { kind }: InPlace): void {
+  const { name, spec } = service;
+  if (!waitOf(service)) refuseHalted(spec);
   if (labelOf(spec, runLabel) !== undefined)
     refuse(`${name} is the temporary service of a one-off task`, "Run that task again in the way that it was started.");
-  if (kind === "restart" && replicasOf(spec) === 0 && !isJob(spec))
+  if (kind === "restart" && replicasOf(spec) === 0 && !isJob(spec) && !waitOf(service))
     refuse(`${name} is scaled to 0, so it has no task to restart`, `To start it: belt service scale ${name}=1`);
   if (kind === "scale" && isJob(spec))
     refuse(`${name} is a job, and cannot be scaled`, `To run it again: belt service restart ${name}`);

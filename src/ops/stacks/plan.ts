@@ -22,6 +22,7 @@ import { claimsOf, inRounds, newClaims, refusedPort, sharedClaims, toleratesWrit
 import { type Desired, saltedHash } from "./desired.ts";
 import { type Difference, differences, fieldChanges, replacesTasks } from "./differences.ts";
 import type { ServiceChange, StackDiff } from "./types.ts";
+import { waitFor } from "./waiting.ts";
 
 /** What makes a stack as desired. */
 export interface StackPlan {
@@ -60,7 +61,7 @@ export function planStack(
   nodesOf: StackPlan["nodesOf"] = () => [],
 ): StackPlan {
   const inSwarm = (spec: RawObject): RawObject => live.services.get(nameOf(spec))?.spec ?? {};
-  for (const spec of asWritten.services) refuseHalted(inSwarm(spec));
+  for (const spec of asWritten.services) if (!waitFor(live, spec)) refuseHalted(inSwarm(spec));
   const desired = { ...asWritten, services: asWritten.services.map((spec) => pinnedLike(spec, inSwarm(spec))) };
   const names = new Set(desired.services.map(nameOf));
   const left = [...live.services.values()].filter(({ name }) => !names.has(name));

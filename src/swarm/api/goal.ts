@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { haltOf } from "../tasks/data-spec.ts";
 import type { ServiceGoal } from "../tasks/evidence.ts";
+import { isObject } from "../tasks/previous-spec.ts";
 import { labels, nanosecondsPerMillisecond, text } from "./values.ts";
 
 /** Set by users: `server` or `one-shot`, for a service whose restart policy allows both. */
@@ -49,7 +50,7 @@ export function goalOf({
     const stated = Labels[kindLabel] ?? TaskTemplate?.ContainerSpec?.Labels[kindLabel];
     return stated === "server" || stated === "one-shot" ? stated : "unstated";
   };
-  const halt = haltOf({ Labels, Mode });
+  const halt = haltOf(isObject(oneShot) ? oneShot : { Labels, Mode, TaskTemplate });
   return {
     isGlobal,
     isJob,
@@ -62,6 +63,8 @@ export function goalOf({
     ...(EndpointSpec?.Ports?.length ? { hasPorts: true } : {}),
     ...(UpdateConfig?.Monitor ? { monitorMs: UpdateConfig.Monitor / nanosecondsPerMillisecond } : {}),
     isOptional: isGlobal && Boolean(Labels["belt.optional"]),
-    ...(halt && { replicas: halt.replicas, haltedBy: halt.command }),
+    ...(halt && { haltedBy: halt.command }),
+    ...(halt && Replicated && { replicas: halt.replicas }),
+    ...(halt?.lacks && { awaits: [...new Set(halt.lacks.map(({ name }) => name))] }),
   };
 }

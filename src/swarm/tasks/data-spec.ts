@@ -12,12 +12,22 @@ export const haltLabel = "belt.halted";
 /** The label of a service that is tied to the node to which its volumes were moved. */
 const pinLabel = "belt.pinned";
 
+/** No node meets this constraint. It halts global services and jobs, which cannot be scaled. */
+const nowhere = `node.labels.${haltLabel}==never`;
+
+const lackedSchema = z.object({ name: z.string(), machine: z.string() });
+
+/** Missing data: the name of its backups, and the machine that had it, if that is known. */
+export type LackedData = Readonly<z.infer<typeof lackedSchema>>;
+
 const haltSchema = z.object({
   command: z.string(),
   node: z.string(),
   replicas: z.number(),
   /** The name of the lease that the command renews while it lives. Without one, it holds the cluster's lock. */
   lease: z.string().optional(),
+  /** Set after a restore of the swarm; empty if it only waits for its stack. `node` is empty if its data was on several. */
+  lacks: z.array(lackedSchema).readonly().optional(),
 });
 
 /** The command that has stopped a service, the node with its data, and how many replicas it had. */
@@ -35,19 +45,26 @@ type Pin = Readonly<z.infer<typeof pinSchema>>;
 
 /** Why a service is stopped. One that somebody has scaled up since is not. */
 export function haltOf(spec: RawObject): Halt | undefined {
-  return replicasIn(spec) === 0 ? noted(spec, haltLabel, haltSchema) : undefined;
+  const isStopped = isScalable(spec) ? replicasIn(spec) === 0 : constraintsOf(spec).includes(nowhere);
+  return isStopped ? noted(spec, haltLabel, haltSchema) : undefined;
 }
 
-/** A replicated service's spec without tasks. */
+/** A service's spec without tasks. */
 export function haltedSpec(spec: RawObject, why: Omit<Halt, "replicas">): RawObject {
   const halt = { ...why, replicas: replicasIn(resumedSpec(spec)) };
-  return withLabel(scaled(spec, 0), haltLabel, JSON.stringify(halt));
+  const stopped = isScalable(spec)
+    ? scaled(spec, 0)
+    : constrained(spec, [...constraintsOf(resumedSpec(spec)), nowhere]);
+  return withLabel(stopped, haltLabel, JSON.stringify(halt));
 }
 
 /** A spec without what {@link haltedSpec} changed. */
 export function resumedSpec(spec: RawObject): RawObject {
   const halt = haltOf(spec);
-  return withLabel(halt ? scaled(spec, halt.replicas) : spec, haltLabel, undefined);
+  const own = withLabel(spec, haltLabel, undefined);
+  if (!halt) return own;
+  const constraints = constraintsOf(spec).filter((one) => one !== nowhere);
+  return isScalable(spec) ? scaled(own, halt.replicas) : constrained(own, constraints);
 }
 
 /** @throws BeltError `guard.data` for a halted service: its tasks must not start before its volumes are in place. */
@@ -92,7 +109,7 @@ export function pinnedLike(spec: RawObject, live: RawObject): RawObject {
 }
 
 /** The pin of a service, unless somebody has removed its constraint. */
-function pinOf(spec: RawObject): Pin | undefined {
+export function pinOf(spec: RawObject): Pin | undefined {
   const pin = noted(spec, pinLabel, pinSchema);
   return pin && constraintsOf(spec).includes(on(pin.node)) ? pin : undefined;
 }
@@ -133,6 +150,11 @@ function constrained(spec: RawObject, constraints: readonly string[]): RawObject
     ...spec,
     TaskTemplate: { ...template, Placement: present({ ...objectAt(template, "Placement"), Constraints }) },
   };
+}
+
+function isScalable(spec: RawObject): boolean {
+  const { Global, GlobalJob, ReplicatedJob } = objectAt(spec, "Mode");
+  return !(Global || GlobalJob || ReplicatedJob);
 }
 
 function replicasIn(spec: RawObject): number {

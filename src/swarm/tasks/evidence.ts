@@ -23,6 +23,8 @@ export interface ServiceGoal {
   readonly isOptional: boolean;
   /** The command that has stopped its tasks to work on their volumes, and that starts them again. */
   readonly haltedBy?: string;
+  /** Set while it waits after a restore of the swarm: the names of the backups that it lacks; none if it only waits for its stack. */
+  readonly awaits?: readonly string[];
 }
 
 /** A task in any state, with what is needed to find, judge and explain it. Times are the leader's, in milliseconds since the epoch. */

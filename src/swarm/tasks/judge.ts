@@ -139,6 +139,7 @@ function judge({ goal, tasks: all, nodes, endings, replaced }: Evidence): Verdic
     culprit: unplaced ?? failures.at(-1) ?? down[0] ?? busy[0],
     isOverlooked,
     reason:
+      (goal.awaits && `it waits for the data of ${goal.awaits.join(", ") || "its stack"}: ${goal.haltedBy}`) ??
       (goal.haltedBy && `it is stopped until this command has run to its end: ${goal.haltedBy}`) ??
       (isOverlooked ? "Docker leaves a task pending, although a node for it is available again" : undefined) ??
       recent.findLast(({ error }) => error !== "")?.error ??

@@ -1,10 +1,12 @@
 import path from "node:path";
 import type { Cluster } from "../../../api/types.ts";
 import { openBackup } from "../../../ops/backup/open-backup.ts";
+import { belt } from "../../../util/finding.ts";
 import { removePath } from "../../../util/fs/files.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
 import { decodeText } from "../../../util/text/decode.ts";
+import { visibleLine } from "../../../util/text/visible.ts";
 import type { Announcement } from "../../announcement.ts";
 import { allowBadEngine, dryRun, setValue } from "../../arguments/options.ts";
 import { firstArgument } from "../../arguments/values.ts";
@@ -12,6 +14,7 @@ import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { wouldDo } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
+import { forCluster } from "../../for-cluster.ts";
 import { notesTo, quiet } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
 import { type Performed, perform } from "../../perform.ts";
@@ -24,7 +27,7 @@ import { watchingOf, watchingOptions } from "./recover.ts";
 export const restore: CliCommand = {
   usage: "<backup>",
   details:
-    "For a cluster that has lost all its managers; belt refuses while a manager is alive. It creates the missing machines and starts the swarm from the backup, with its services, secrets, configs, networks, and nodes with their ids and labels. Workers that still run reconnect to the new managers, even at other addresses, and keep their containers. The cluster's .belt folder is not needed.\n\nChanges to the swarm since the backup are lost, and data in volumes has its own command, belt volume restore. With --as, you can test a backup on new machines beside the running cluster; its services start there too.",
+    "For a cluster that has lost all its managers; belt refuses while a manager is alive. It creates the missing machines and starts the swarm from the backup, with its services, secrets, configs, networks, and nodes with their ids and labels. Workers that still run reconnect to the new managers, even at other addresses, and keep their containers. The cluster's .belt folder is not needed.\n\nChanges to the swarm since the backup are lost, and data in volumes has its own command, belt volume restore: stacks whose backed-up data is missing stay stopped until then. With --as, you can test a backup on new machines beside the running cluster; its other services start there too.",
   options: [
     dryRun,
     { flags: "--as <name>", summary: "Restore a copy under another name, with machines of its own" },
@@ -86,13 +89,21 @@ export const restore: CliCommand = {
         again,
         lost,
       };
-      const { failing = [], ...outcome } = await cluster.backups.restore(backup, options, context.signal);
+      const {
+        failing = [],
+        gone = [],
+        waiting,
+        ...outcome
+      } = await cluster.backups.restore(backup, options, context.signal);
       const but = failing.length > 0 ? `, but the tasks of ${failing.join(", ")} keep failing` : "";
       const done = `Cluster ${name} is restored${but}`;
-      const more = cluster.spec.backup?.volumes
-        ? [`New machines have empty volumes. To list their backups: belt volume backups --cluster ${name}`]
-        : [];
-      return { outcome, done, unchanged: done, detailed: true, more, next: `belt status --cluster ${name}` };
+      const waits = waiting && [
+        `Stopped until their data is restored: ${waiting.services.join(", ")}`,
+        `To start a service and its stack without the data: ${belt("service restart SERVICE --allow-data-loss")}`,
+      ];
+      const more = [...gone, ...(waits ?? [])].map((line) => visibleLine(forCluster(line, name)));
+      const next = `${waiting?.command ?? "belt status"} --cluster ${name}`;
+      return { outcome, done, unchanged: done, detailed: true, more, next };
     };
     let code: number | undefined;
     try {

@@ -1,0 +1,107 @@
+/** What no backup holds, and a restored cluster lacks. */
+
+import { z } from "zod";
+import { answerDeadlineMs, type ClusterContext, reach } from "../../core/context.ts";
+import { maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
+import { mustRunScript } from "../../core/hosts/steps/script.ts";
+import { watcherFiles } from "../../core/hosts/watcher-files.ts";
+import { machinesIn } from "../../core/observe/observed.ts";
+import { type OpenSwarm, openSwarm } from "../../core/observe/open-swarm.ts";
+import type { Backup } from "../../state/bundle.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { isPushedReference } from "../../swarm/image-reference.ts";
+import { listServices } from "../../swarm/stacks/live.ts";
+import { fitsOn, imageOf, labelOf, pushedNameOf, stackLabel } from "../../swarm/stacks/spec.ts";
+import { resumedSpec } from "../../swarm/tasks/data-spec.ts";
+import { isOpen } from "../../swarm/tasks/placement.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import { isBeltError } from "../../util/errors.ts";
+import { belt } from "../../util/finding.ts";
+import { readTextIfThere } from "../../util/fs/files.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { readOperators } from "../access/operators.ts";
+import { pushedTo } from "../images/pushed-label.ts";
+import { neededBy } from "../images/relay.ts";
+
+/** One sentence for each thing that is gone, with the command that brings it back. `former` are the nodes in the backup. */
+export async function alsoGone(
+  context: ClusterContext,
+  { backup, former }: { readonly backup: Backup; readonly former: readonly SwarmNode[] },
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const managers = await openSwarm(context, signal);
+  const gone = await Promise.all([
+    lostImages(context, managers, former, signal),
+    lostWatchers(context, managers, signal),
+    outdatedFiles(context, backup),
+  ]);
+  signal.throwIfAborted();
+  return gone.flat();
+}
+
+async function lostImages(
+  context: ClusterContext,
+  { calls, observed }: OpenSwarm,
+  former: readonly SwarmNode[],
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const specs = (await listServices(calls, {}, signal)).map(({ spec }) => spec);
+  const images = specs.map((spec) => ({ image: imageOf(spec), previous: "" }));
+  const machines = observed.machines.flatMap(({ machine, node }) => (node?.status === "ready" && machine) || []);
+  const lines: string[] = [];
+  for (const { name } of neededBy(images, new Set(former.flatMap(pushedTo)))) {
+    const answers = await mapBounded(machines, maxQueriesAtOnce, async (machine) =>
+      (await reach(context, machine, signal, answerDeadlineMs)).calls.get(`/images/${name}/json`, z.unknown(), signal),
+    );
+    const users = specs.filter((spec) => imageOf(spec) === name);
+    const lacking = machines.filter((machine, index) => {
+      const answer = answers[index];
+      const node = observed.machines.find((one) => one.name === machine.name)?.node;
+      const isNeeded = node && isOpen(node) && users.some((spec) => fitsOn(resumedSpec(spec), node));
+      return isNeeded && answer?.status === "rejected" && isBeltError(answer.reason, "engine.missing");
+    });
+    if (lacking.length === 0) continue;
+    const [spec = {}] = users;
+    const [own, stack] = [pushedNameOf(spec) ?? name, labelOf(spec, stackLabel)];
+    const fix = isPushedReference(name) && stack ? belt("stack deploy --push -c FILE", stack) : belt("push", own);
+    lines.push(
+      `The pushed image ${own} is missing on ${compressNames(lacking.map((one) => one.name))}. To send it: ${fix}`,
+    );
+  }
+  return lines;
+}
+
+async function lostWatchers(
+  { spec, sessions }: ClusterContext,
+  { observed }: OpenSwarm,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const machines = (spec.watch?.machines ?? []).flatMap((name) => machinesIn(observed).get(name) ?? []);
+  const text = `[ -e ${watcherFiles(spec.name).unitFile} ] || say gone yes`;
+  const script = { title: "look for the watcher", readOnly: true, text };
+  const answers = await mapBounded(machines, maxQueriesAtOnce, async (machine) =>
+    mustRunScript(await sessions.connect(machine, answerDeadlineMs, signal), script, signal),
+  );
+  return machines.flatMap(({ name }, index) => {
+    const answer = answers[index];
+    if (answer?.status === "fulfilled" && !answer.value.has("gone")) return [];
+    const state = answer?.status === "fulfilled" ? "is gone" : "could not be checked";
+    return `The watcher on ${name} ${state}. To install it: ${belt("watch install", name)}`;
+  });
+}
+
+async function outdatedFiles({ id, folder, deps }: ClusterContext, backup: Backup): Promise<readonly string[]> {
+  const hostKeys = (await readTextIfThere(folder.knownHosts))?.match(/AAAA\S+/g) ?? [];
+  if (id !== backup.id || hostKeys.every((key) => backup.knownHosts.includes(key))) return [];
+  const nowMs = deps.clock.now();
+  const operators = (await readOperators(folder, nowMs)).filter(
+    ({ ended, until }) => !ended && Date.parse(until) > nowMs,
+  );
+  return [
+    ...operators.map(({ name, until }) => {
+      const days = String(Math.ceil((Date.parse(until) - nowMs) / 86_400_000));
+      return `The access file of ${name} lacks the new machines. To make a new one: ${belt("access add", name, "--days", days)}`;
+    }),
+    `Exports from before the restore lack the new machines. To make a new one: ${belt("export", `${backup.name}.age`)}`,
+  ];
+}

@@ -1,0 +1,116 @@
+/** Services that wait for their data after a restore of the swarm. Their halts say what they lack, and nothing else records it. */
+import { emit, type LiveCluster } from "../../core/context.ts";
+import { isSourceOf } from "../../core/data/mounts.ts";
+import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
+import type { RawObject } from "../../swarm/engine.ts";
+import { hostNameOf } from "../../swarm/machine-name.ts";
+import { listServices } from "../../swarm/stacks/live.ts";
+import { isJob, labelOf, modeOf, nameOf, stackLabel } from "../../swarm/stacks/spec.ts";
+import { haltedSpec, haltOf, type LackedData, pinnedSpec, resumedSpec } from "../../swarm/tasks/data-spec.ts";
+import { releasedSpec } from "../../swarm/tasks/temporary-spec.ts";
+import { belt } from "../../util/finding.ts";
+import { ServiceGroup } from "../volumes/services.ts";
+
+/** How long services that were started are watched, in milliseconds. */
+const watchMs = 30_000;
+
+/** What has become of the services that waited. */
+export interface Waiting {
+  readonly started: readonly string[];
+  readonly waiting: readonly string[];
+  /** The command that restores what is still missing. */
+  readonly next: string | undefined;
+  /** Why a service that was started does not run yet. */
+  readonly failure?: string | undefined;
+}
+
+/** What has changed for the services that wait. */
+export interface Arrivals {
+  /** The data that is whole and in place now, by the names of its backups and machines. */
+  readonly restored: readonly {
+    readonly name: string;
+    readonly node: string;
+    readonly backup?: { readonly node: string };
+  }[];
+  /** By service: what it lacks, in place of what its halt says. */
+  readonly lacks?: ReadonlyMap<string, readonly LackedData[]>;
+  /** The services whose stacks start without their data. */
+  readonly givenUp?: readonly string[];
+}
+
+/** What a service waits with: its stack, or else itself alone. */
+export function unitOf(spec: RawObject): string {
+  return labelOf(spec, stackLabel) ?? `service ${nameOf(spec)}`;
+}
+
+/** The command that restores this data. `--mounted` would also replace data that is in use, so it needs `isAll`. */
+export function restoreCommand(lacks: readonly LackedData[], isAll: boolean): string {
+  if (isAll) return String(belt("volume restore --mounted --replace"));
+  return String(belt("volume restore", ...[...new Set(lacks.map(({ name }) => name))].sort(), "--replace"));
+}
+
+/** Starts each stack whose data is complete now, and says what the others still wait for. */
+export async function startWaiting(
+  context: LiveCluster,
+  managers: OpenSwarm,
+  { restored, lacks: revised, givenUp = [] }: Arrivals,
+  signal: AbortSignal,
+): Promise<Waiting> {
+  const all = (await listServices(managers.calls, {}, signal)).map(({ name, spec, oneShot }) => ({
+    name,
+    spec,
+    unit: unitOf(spec),
+    halt: haltOf(oneShot ?? spec),
+  }));
+  const abandoned = all.flatMap(({ name, unit }) => (givenUp.includes(name) ? unit : []));
+  const waiters = all.flatMap(({ halt, ...one }) => {
+    if (!halt?.lacks) return [];
+    const before = abandoned.includes(one.unit) ? [] : (revised?.get(one.name) ?? halt.lacks);
+    const isOnOneNode = halt.node !== "";
+    const arrivalOf = ({ name: source, machine }: LackedData) =>
+      restored.find(
+        ({ name, node, backup }) =>
+          isSourceOf({ source }, name) && (isOnOneNode || machine === node || machine === backup?.node),
+      );
+    const home = isOnOneNode ? before.map(arrivalOf).find(Boolean)?.node : undefined;
+    return { ...one, halt, home, lacks: before.filter((data) => !arrivalOf(data)) };
+  });
+  if (waiters.length === 0) return { started: [], waiting: [], next: undefined };
+  // An interrupted restore of a volume has a halt of its own.
+  const halfway = all.filter(
+    ({ halt, unit }) => halt?.command.includes(" restore ") && !halt.lacks && !abandoned.includes(unit),
+  );
+  const blocked = new Set([...halfway, ...waiters.filter(({ lacks }) => lacks.length > 0)].map(({ unit }) => unit));
+  const missing = waiters.flatMap(({ lacks }) => lacks);
+  const isAll =
+    restored.length + givenUp.length === 0 && waiters.every(({ halt }) => halt.command === restoreCommand([], true));
+  const next = missing.length > 0 ? restoreCommand(missing, isAll) : halfway[0]?.halt?.command;
+  const names = (some: typeof waiters): readonly string[] => some.map(({ name }) => name).sort();
+  const groupOf = (some: typeof waiters): ServiceGroup => new ServiceGroup(context, managers, names(some));
+  const { staying = [], starting = [] } = Object.groupBy(waiters, ({ unit }) =>
+    blocked.has(unit) ? "staying" : "starting",
+  );
+  // All halts are corrected before anything starts: after an interruption, none may advise replacing data that is in use.
+  await groupOf(waiters).change((spec) => {
+    const one = waiters.find(({ name }) => name === nameOf(spec));
+    if (!one || !haltOf(spec)) return spec;
+    const { name, unit, halt, home, lacks } = one;
+    const command = blocked.has(unit) && next ? next : String(belt("service restart", name));
+    const own = resumedSpec(spec);
+    const isPinned = home !== undefined && !modeOf(spec).startsWith("Global");
+    const placed = isPinned ? pinnedSpec(releasedSpec(own), hostNameOf(home, managers.observed.nodes)) : own;
+    return haltedSpec(placed, { command, node: halt.node, lacks });
+  }, signal);
+  const note = (message: string): void => emit(context, { event: "note", message });
+  // A job may get only one try, so it comes after the servers.
+  const { jobs = [], servers = [] } = Object.groupBy(starting, ({ spec }) => (isJob(spec) ? "jobs" : "servers"));
+  if (starting.length > 0) note(`starting ${names(starting).join(", ")}`);
+  await groupOf(servers).change(resumedSpec, signal);
+  const verdict = await groupOf(servers).judge(names(servers), watchMs, signal);
+  const failure = typeof verdict === "string" ? verdict : undefined;
+  if (failure) note(failure);
+  await groupOf(jobs).change(resumedSpec, signal);
+  if (staying.length > 0)
+    note(`stopped until their data is back: ${names(staying).join(", ")}. To restore it: ${next}`);
+  return { started: names(starting), waiting: names(staying), next: staying.length > 0 ? next : undefined, failure };
+}
