@@ -37,7 +37,23 @@ export function servicesOn(context: ClusterContext): Services {
     underLock(
       context,
       { command: `service ${change.kind}`, machines: [], signal: outer, patience },
-      async ({ signal, aside }) => (await load()).changeInPlace(context, { ...options, change, aside }, signal),
+      async ({ signal, aside }) =>
+        (await load()).changeInPlace(
+          context,
+          {
+            ...options,
+            change,
+            aside,
+            changeWaiting: async (checked) =>
+              (await import("../ops/volumes/backup/waiting.ts")).changeWaiting(
+                context,
+                checked,
+                { ...options, change },
+                signal,
+              ),
+          },
+          signal,
+        ),
     );
   const plan = async (change: InPlace, options: StackOptions, signal: AbortSignal) =>
     (await load()).planInPlace(context, { ...options, change }, signal);

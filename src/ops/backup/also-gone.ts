@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { answerDeadlineMs, type ClusterContext, reach } from "../../core/context.ts";
+import { dataOf } from "../../core/data/backup-names.ts";
 import { maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
 import { watcherFiles } from "../../core/hosts/watcher-files.ts";
@@ -31,12 +32,32 @@ export async function alsoGone(
 ): Promise<readonly string[]> {
   const managers = await openSwarm(context, signal);
   const gone = await Promise.all([
+    context.spec.backup?.volumes ? lostDumps(managers, backup, signal) : [],
     lostImages(context, managers, former, signal),
     lostWatchers(context, managers, signal),
     outdatedFiles(context, backup),
   ]);
   signal.throwIfAborted();
   return gone.flat();
+}
+
+/** A dump without a volume loads only into a running task, so its service cannot wait for it. */
+async function lostDumps(managers: OpenSwarm, { swarm }: Backup, signal: AbortSignal): Promise<readonly string[]> {
+  const [services, tasks] = await Promise.all([
+    listServices(managers.calls, {}, signal),
+    managers.tasks.history(signal),
+  ]);
+  const old = tasks.filter(({ atMs, isEnding }) => !isEnding && atMs < Date.parse(swarm.at));
+  return services
+    .filter(({ id }) => !old.some(({ serviceId }) => serviceId === id))
+    .flatMap(({ name, spec }) =>
+      dataOf(spec)
+        .filter(({ isDumped, mount }) => isDumped && (!mount || mount.kind === "anonymous"))
+        .map(
+          (data) =>
+            `${name} has no named volume, so it does not wait for its dump. If its data was in its container: ${belt("volume restore", data.name, "--replace")}`,
+        ),
+    );
 }
 
 async function lostImages(

@@ -3,7 +3,6 @@
  * be asked; what proves needless once the cluster is up is then started.
  */
 import path from "node:path";
-import { parseDocument } from "yaml";
 import { answerDeadlineMs, type ClusterContext, emit, reach } from "../../core/context.ts";
 import { backupLabels, dataOf, hasOwnFiles, isBackupOf, type ServiceData } from "../../core/data/backup-names.ts";
 import { diskMountsOf, isBelow, keptMounts } from "../../core/data/holdings.ts";
@@ -22,12 +21,13 @@ import { type Judged, judgeAll, slotOf, type Workload } from "../../swarm/tasks/
 import { keepingPrevious } from "../../swarm/tasks/temporary-spec.ts";
 import { forAll, mapBounded } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
+import { parsePlainYaml } from "../../util/text/plain-yaml.ts";
 import { readCatalog } from "../volumes/backup/catalog.ts";
 import type { VolumeBackup } from "../volumes/backup/restic.ts";
+import { type Arrivals, restoreCommand, startWaiting, unitOf, type Waiting } from "../volumes/backup/waiting.ts";
 import { type Mounter, type Survey, survey } from "../volumes/survey.ts";
 import { roleOf, serviceIdOf, type VolumeHost } from "../volumes/volume-host.ts";
 import { backupFolder, backupsIn } from "./store.ts";
-import { type Arrivals, restoreCommand, startWaiting, unitOf, type Waiting } from "./waiting.ts";
 
 /** A machine that has answered before the swarm starts. Only a surviving worker has a node's id. */
 export interface Witness extends Pick<VolumeHost, "name" | "session" | "volumes"> {
@@ -36,7 +36,9 @@ export interface Witness extends Pick<VolumeHost, "name" | "session" | "volumes"
 
 /** Whether the cluster may have backups of volumes. The swarm's own record cannot tell: it may be older than the first one. */
 export function mayHaveVolumeBackups({ spec }: ClusterContext, { clusterFile }: Backup): boolean {
-  return spec.backup?.volumes !== undefined || parseDocument(clusterFile).hasIn(["backup", "volumes"]);
+  if (spec.backup?.volumes) return true;
+  const former = parsePlainYaml(clusterFile); // a copy may have another file
+  return former.kind === "documents" && Object(former.documents[0]).backup?.volumes !== undefined;
 }
 
 /** Asks machines what they have. The data of one that does not answer counts as missing. */
@@ -72,10 +74,10 @@ export async function haltWithoutData(
     for (const { name, mount } of restorableData(spec).filter((one) => mayBeBackedUp(spec, one, disks)))
       for (const home of homes.length > 0 ? homes : [undefined]) {
         const machine = home ? machineNameOf(home) : "";
-        const witness = witnesses.find((one) => one.name === machine);
+        const asked = witnesses.filter((one) => !home || one.name === machine);
         // A folder that is empty on a surviving worker has not lost anything. A volume may have been moved since the backup.
         const isKept = home && survives(home) && (mount?.kind !== "volume" || mount.hostPath !== undefined);
-        if (isKept || (witness && (await hasData(witness, mount, name, signal)))) hasSome = true;
+        if (isKept || (await forAll(asked, (one) => hasData(one, mount, name, signal))).includes(true)) hasSome = true;
         else lacks.push({ name, machine });
       }
     return { ...judged, spec, homes, lacks, hasSome };
@@ -172,13 +174,13 @@ async function storedBackups(
   }
 }
 
-/** The data that is lost with a machine, and that a backup can bring back. */
+/** The data that is lost with a machine, and that a backup can bring back while its service is stopped. */
 function restorableData(spec: RawObject): readonly ServiceData[] {
   const read = mountsOf(spec).filter(
     ({ kind, isReadOnly, mayBeLost }) => kind === "volume" && isReadOnly && !mayBeLost,
   );
   return [...dataOf(spec), ...read.map((mount) => ({ name: mount.source, mount, isDumped: false }))].filter(
-    ({ mount, isDumped }) => !mount || (mount.kind === "anonymous" ? isDumped : mount.isLocal && hasOwnFiles(mount)),
+    ({ mount }) => mount?.isLocal && hasOwnFiles(mount),
   );
 }
 

@@ -37,7 +37,7 @@ import type { StackPlan } from "./plan.ts";
 import { runMigration } from "./run-migration.ts";
 import { nodesRunning, sampler } from "./sample.ts";
 import type { ServicesPlan, StackOptions } from "./types.ts";
-import { changeWaiting, waitingWarnings, waitOf } from "./waiting.ts";
+import { waitingWarnings, waitOf } from "./waiting.ts";
 
 /** A change to running services that needs no Compose files. */
 export type InPlace =
@@ -76,7 +76,7 @@ export async function planInPlace(context: LiveCluster, request: Request, signal
  */
 export async function changeInPlace(
   context: LiveCluster,
-  request: Request & Pick<Awaited, "aside">,
+  request: Request & Pick<Awaited, "aside"> & { readonly changeWaiting: (checked: Checked) => Promise<void> },
   signal: AbortSignal,
 ): Promise<Outcome> {
   const { change, onWarning } = request;
@@ -88,7 +88,7 @@ export async function changeInPlace(
     onWarning?.(message);
   }
   if (checked.waiting.length > 0) {
-    await changeWaiting(context, checked, request, signal);
+    await request.changeWaiting(checked);
     results.changed = true;
     if (services.length === 0) return conclude(context, results, [], "belt status");
   }

@@ -1,15 +1,20 @@
 /** Services that wait for their data after a restore of the swarm. Their halts say what they lack, and nothing else records it. */
-import { emit, type LiveCluster } from "../../core/context.ts";
-import { isSourceOf } from "../../core/data/mounts.ts";
-import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
-import type { RawObject } from "../../swarm/engine.ts";
-import { hostNameOf } from "../../swarm/machine-name.ts";
-import { listServices } from "../../swarm/stacks/live.ts";
-import { isJob, labelOf, modeOf, nameOf, stackLabel } from "../../swarm/stacks/spec.ts";
-import { haltedSpec, haltOf, type LackedData, pinnedSpec, resumedSpec } from "../../swarm/tasks/data-spec.ts";
-import { releasedSpec } from "../../swarm/tasks/temporary-spec.ts";
-import { belt } from "../../util/finding.ts";
-import { ServiceGroup } from "../volumes/services.ts";
+
+import { emit, type LiveCluster } from "../../../core/context.ts";
+import { isSourceOf } from "../../../core/data/mounts.ts";
+import type { OpenSwarm } from "../../../core/observe/open-swarm.ts";
+import type { RawObject } from "../../../swarm/engine.ts";
+import { hostNameOf } from "../../../swarm/machine-name.ts";
+import { type LiveService, listServices } from "../../../swarm/stacks/live.ts";
+import { isJob, labelOf, modeOf, nameOf, stackLabel, withValue } from "../../../swarm/stacks/spec.ts";
+import { haltedSpec, haltOf, type LackedData, pinnedSpec, resumedSpec } from "../../../swarm/tasks/data-spec.ts";
+import { releasedSpec } from "../../../swarm/tasks/temporary-spec.ts";
+import { BeltError } from "../../../util/errors.ts";
+import { belt } from "../../../util/finding.ts";
+import type { InPlace } from "../../stacks/in-place.ts";
+import type { StackOptions } from "../../stacks/types.ts";
+import { waitingWarnings } from "../../stacks/waiting.ts";
+import { ServiceGroup } from "../services.ts";
 
 /** How long services that were started are watched, in milliseconds. */
 const watchMs = 30_000;
@@ -83,7 +88,8 @@ export async function startWaiting(
   const blocked = new Set([...halfway, ...waiters.filter(({ lacks }) => lacks.length > 0)].map(({ unit }) => unit));
   const missing = waiters.flatMap(({ lacks }) => lacks);
   const isAll =
-    restored.length + givenUp.length === 0 && waiters.every(({ halt }) => halt.command === restoreCommand([], true));
+    restored.length === 0 &&
+    waiters.every(({ halt, unit }) => blocked.has(unit) && halt.command === restoreCommand([], true));
   const next = missing.length > 0 ? restoreCommand(missing, isAll) : halfway[0]?.halt?.command;
   const names = (some: typeof waiters): readonly string[] => some.map(({ name }) => name).sort();
   const groupOf = (some: typeof waiters): ServiceGroup => new ServiceGroup(context, managers, names(some));
@@ -113,4 +119,31 @@ export async function startWaiting(
   if (staying.length > 0)
     note(`stopped until their data is back: ${names(staying).join(", ")}. To restore it: ${next}`);
   return { started: names(starting), waiting: names(staying), next: staying.length > 0 ? next : undefined, failure };
+}
+
+/** Scales services that wait. A restart that allows the loss of data starts their stacks without it. */
+export async function changeWaiting(
+  context: LiveCluster,
+  { managers, waiting }: { readonly managers: OpenSwarm; readonly waiting: readonly LiveService[] },
+  { change, allowDataLoss, onWarning }: StackOptions & { readonly change: InPlace },
+  signal: AbortSignal,
+): Promise<void> {
+  const names = waiting.map(({ name }) => name);
+  let staying = waiting;
+  if (change.kind === "scale") {
+    await new ServiceGroup(context, managers, names).change((spec) => {
+      const halt = haltOf(spec);
+      const scaled = withValue(resumedSpec(spec), ["Mode", "Replicated", "Replicas"], change.replicas[nameOf(spec)]);
+      return halt ? haltedSpec(scaled, halt) : scaled;
+    }, signal);
+  } else {
+    const arrivals = { restored: [], givenUp: allowDataLoss ? names : [] };
+    const { started, failure } = await startWaiting(context, managers, arrivals, signal);
+    if (failure) throw new BeltError("stack.failed", failure, { hint: `All tasks: ${belt("ps", ...started)}` });
+    staying = waiting.filter(({ name }) => !started.includes(name));
+  }
+  for (const message of waitingWarnings(staying)) {
+    emit(context, { event: "note", message });
+    onWarning?.(message);
+  }
 }
