@@ -5,6 +5,7 @@ import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import { underLock } from "../../core/run/under-lock.ts";
 import { readRecord, type SharedRecord } from "../../core/shared/record.ts";
+import { LockHeld } from "../../state/lock/folder-lock.ts";
 import type { ManagerApi } from "../../swarm/engine.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
 import type { FindingReport } from "../../util/finding.ts";
@@ -98,6 +99,8 @@ export class Repairer {
     ]);
     await delivering;
     outer.throwIfAborted();
+    // Upkeep takes the lock for moments, which is no fault of the repair.
+    if (!opened && ended.status === "rejected" && ended.reason instanceof LockHeld && ended.reason.holder.command === "belt watch") return;
     const thrown = ended.status === "rejected" ? messageOf(ended.reason) : undefined;
     const isMiss = !opened && (ended.status === "fulfilled" || isBeltError(ended.reason, "guard.lock"));
     const misses = (this.#misses.get(keyOf(decided)) ?? 0) + 1;

@@ -32,6 +32,7 @@ import { closedWindow } from "../rollout/order.ts";
 import type { News } from "./alerts.ts";
 import type { Following } from "./following.ts";
 import type { Reporter } from "./reports.ts";
+import { type Open, SideJob, withOwn } from "./side-job.ts";
 
 /** What upkeep goes by. */
 interface Keeping {
@@ -41,12 +42,15 @@ interface Keeping {
   readonly conditions: readonly Condition[];
   /** Whether all nodes and services are well. */
   readonly isWell: boolean;
+  readonly open: Open;
+  /** Whether every chore is awaited. */
+  readonly isLastRound: boolean;
 }
 
 interface Chore {
   readonly what: string;
   /** Resolves with what people should be told. @throws BeltError */
-  run(signal: AbortSignal): Promise<News | undefined>;
+  run(signal: AbortSignal, context: ClusterContext): Promise<News | undefined>;
 }
 
 /** How often each kind of chore is looked for, in milliseconds. To read the disks, every node is asked. */
@@ -56,8 +60,14 @@ const retryMs = 300_000;
 
 type Kind = keyof typeof everyMs;
 
+type Finder = (signal: AbortSignal) => Promise<Chore | undefined> | Chore | undefined;
+
 /** The watcher's chores. One that fails is a condition until it passes, and holds up no other. */
-export class Upkeep {
+export class Upkeep implements AsyncDisposable {
+  /** The chores that may take long, and so run beside the rounds. */
+  readonly #jobs = new Map<Kind, SideJob>((["backup", "reinstall", "prune", "renewal"] as const).map((kind) => [kind, new SideJob()]));
+  readonly #news: News[] = [];
+  #isJournalOld = false;
   readonly #reporter: Reporter;
   readonly #place: (context: ClusterContext) => BackupPlace;
   readonly #last = new Map<Kind, { readonly atMs: number; readonly failure?: string }>();
@@ -76,47 +86,78 @@ export class Upkeep {
 
   /** The keys of the chores that it has not looked for since it started. */
   get unknown(): readonly string[] {
-    return this.#isKeeper && this.#last.size === 0 ? Object.keys(everyMs).map((kind) => `upkeep ${kind}`) : [];
+    const kinds = this.#isKeeper ? (Object.keys(everyMs) as Kind[]) : [];
+    return kinds.flatMap((kind) => (this.#last.has(kind) ? [] : `upkeep ${kind}`));
+  }
+
+  /** Interrupts a prune, whose lock a repair needs. It is done again later. */
+  giveWay(): void {
+    void this.#jobs.get("prune")?.[Symbol.asyncDispose]();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#jobs.values()].map((job) => job[Symbol.asyncDispose]()));
   }
 
   /**
-   * Does what is due. Backups are made whenever a manager answers; engines restart only in a cluster that is well.
+   * Starts what is due, and resolves with the news of what has ended. Backups are made whenever a manager answers; engines restart only in a cluster that is well.
    *
    * @param keeping absent while another watcher does the upkeep.
    */
   async keepUp(context: ClusterContext, keeping: Keeping | undefined, signal: AbortSignal): Promise<readonly News[]> {
     this.#isKeeper = keeping !== undefined;
     if (!keeping) this.#last.clear();
-    if (!keeping) return [];
-    const finders: readonly (readonly [Kind, () => Promise<Chore | undefined> | Chore | undefined])[] = [
+    if (!keeping) return this.#news.splice(0);
+    if (this.#isJournalOld) {
+      this.#isJournalOld = false;
+      await context.journal.reload();
+    }
+    const finders: readonly (readonly [Kind, Finder])[] = [
       ["traffic", () => this.#dueTraffic(context, keeping, signal)],
-      ["backup", () => dueBackup(context, this.#place(context), signal)],
+      ["backup", (inner) => dueBackup(context, this.#place(context), inner)],
       ["release", () => dueRelease(context, keeping)],
-      ["reinstall", () => dueReinstall(context, keeping)],
-      ["prune", () => duePruning(context, keeping.observed, signal)],
+      ["reinstall", () => dueReinstall(own, keeping)],
+      ["prune", (inner) => context.spec.watch?.prune && withOwn(keeping.open, (own) => duePruning(own, keeping.observed, inner))],
       ["renewal", () => (keeping.isWell ? dueRenewal(context, keeping.observed) : undefined)],
     ];
-    const news: News[] = [];
     for (const [kind, find] of finders) {
       const atMs = context.deps.clock.elapsed();
-      const last = this.#last.get(kind);
+      const [last, job] = [this.#last.get(kind), this.#jobs.get(kind)];
       if (last && atMs - last.atMs < Math.max(everyMs[kind], last.failure ? retryMs : 0)) continue;
-      let what = `check whether maintenance is due (${kind})`;
-      try {
-        const chore = await find();
-        what = chore?.what ?? what;
-        news.push(...[(await chore?.run(signal)) ?? []].flat());
-        if (chore) this.#reporter.event("upkeep", `${what}: done`);
-        this.#last.set(kind, { atMs });
-      } catch (error) {
-        signal.throwIfAborted();
-        if (error instanceof LockHeld) continue;
-        const failure = `cannot ${what}: ${messageOf(error)}`;
-        if (failure !== this.#last.get(kind)?.failure) this.#reporter.event("error", failure);
-        this.#last.set(kind, { atMs, failure });
-      }
+      // A renewal may restart the engine that a backup copies.
+      const rival = kind === "renewal" ? "backup" : kind === "backup" && "renewal";
+      if (rival && this.#jobs.get(rival)?.ended) continue;
+      const work = async (inner: AbortSignal): Promise<void> => {
+        let what = `check whether maintenance is due (${kind})`;
+        try {
+          const chore = await find(inner);
+          if (chore) {
+            ({ what } = chore);
+            const news = await (job ? this.#runApart(chore, keeping.open, inner) : chore.run(inner, context));
+            if (news) this.#news.push(news);
+            this.#reporter.event("upkeep", `${what}: done`);
+          }
+          this.#last.set(kind, { atMs });
+        } catch (error) {
+          inner.throwIfAborted();
+          if (error instanceof LockHeld) return;
+          const failure = `cannot ${what}: ${messageOf(error)}`;
+          if (failure !== this.#last.get(kind)?.failure) this.#reporter.event("error", failure);
+          this.#last.set(kind, { atMs: context.deps.clock.elapsed(), failure });
+        }
+      };
+      if (job && !keeping.isLastRound) job.start(work);
+      else await work(signal);
     }
-    return news;
+    return this.#news.splice(0);
+  }
+
+  async #runApart(chore: Chore, open: Open, signal: AbortSignal): Promise<News | undefined> {
+    try {
+      return await withOwn(open, (own) => chore.run(signal, own));
+    } finally {
+      this.#isJournalOld = true;
+    }
   }
 
   /** Machines that have failed or come back leave or enter the balancer and the DNS records. */
@@ -179,7 +220,7 @@ function dueRelease(context: ClusterContext, { observed, services }: Keeping): C
 function dueReinstall(context: ClusterContext, { record }: Keeping): Chore | undefined {
   const names = record.reinstall.filter((name) => context.spec.watch?.machines?.includes(name));
   if (names.length === 0) return undefined;
-  const run = async (signal: AbortSignal): Promise<undefined> => {
+  const run = async (signal: AbortSignal, own: ClusterContext): Promise<undefined> => {
     const { install } = await import("./install/install.ts");
     const [failure] = (await install(context, names, {}, signal)).failures;
     if (failure) throw failure.error;
@@ -209,8 +250,8 @@ async function duePruning(
   const { nodes } = await planPrune(context, low, outer);
   const names = nodes.flatMap(({ name, bytes, images }) => (bytes + images.length > 0 ? name : []));
   if (names.length === 0) return undefined;
-  const run = async (signal: AbortSignal): Promise<News> => {
-    const outcome = await locked(context, names, signal, (held) => prune(context, names, held.signal));
+  const run = async (signal: AbortSignal, own: ClusterContext): Promise<News> => {
+    const outcome = await locked(own, names, signal, (held) => prune(own, names, held.signal));
     const bytes = sum(outcome.nodes.map((one) => one.bytes));
     const condition = `${bytesText(bytes)} of unused images, stopped containers and build cache were removed from ${compressNames(names)}`;
     return { key: "prune", state: "ends", event: "pruned", condition };
@@ -225,7 +266,7 @@ async function dueBackup(context: ClusterContext, place: BackupPlace, outer: Abo
   if (everyMs === undefined) return undefined;
   const [newest] = await backupsIn(place, spec.name, outer);
   if (newest && deps.clock.now() - newest.at < everyMs && newest.at >= (await keyring.rotatedMs())) return undefined;
-  const run = async (signal: AbortSignal): Promise<undefined> => {
+  const run = async (signal: AbortSignal, own: ClusterContext): Promise<undefined> => {
     const passphrase = deps.env["BELT_PASSPHRASE"] ?? "";
     if (recipients.length === 0 && passphrase === "")
       throw new BeltError(
@@ -233,7 +274,7 @@ async function dueBackup(context: ClusterContext, place: BackupPlace, outer: Abo
         "the backup cannot be encrypted: set backup.recipients in the cluster file, or BELT_PASSPHRASE for the watcher",
       );
     const readers = recipients.length > 0 ? { recipients } : { passphrase: new Secret(passphrase) };
-    await takeBackup(context, { place, readers, acceptPause: true }, signal);
+    await takeBackup(own, { place, readers, acceptPause: true }, signal);
     const old = keep === undefined ? [] : superfluous(await backupsIn(place, spec.name, signal), parseKeep(keep));
     for (const { name } of old) await place.remove(name, signal);
   };
@@ -257,7 +298,7 @@ async function dueRenewal(context: ClusterContext, observed: Observed): Promise<
   const { name } = view;
   const only = [{ machine: name, action: "restart-engine" } as const];
   const options = { ...cautious, actions: actionsOn("restart-engine", [view]), only, save: async () => {} };
-  const run = async (outer: AbortSignal) =>
-    void (await locked(context, [name], outer, ({ signal }) => up(context, options, signal)));
+  const run = async (outer: AbortSignal, own: ClusterContext) =>
+    void (await locked(own, [name], outer, ({ signal }) => up(own, options, signal)));
   return { what: `renew the certificate of ${name}`, run };
 }

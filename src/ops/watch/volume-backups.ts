@@ -1,30 +1,65 @@
 import type { ClusterContext } from "../../core/context.ts";
-import { underLock } from "../../core/run/under-lock.ts";
+import type { Observed } from "../../core/observe/observed.ts";
+import { openSwarm } from "../../core/observe/open-swarm.ts";
+import { underLock, type Work } from "../../core/run/under-lock.ts";
 import { LockHeld } from "../../state/lock/folder-lock.ts";
-import type { ManagerApi, SwarmService } from "../../swarm/engine.ts";
-import { BeltError, messageOf } from "../../util/errors.ts";
-import { backupCommand, readVolumeRecord, type VolumeRecord } from "../volumes/record.ts";
+import type { Outcome } from "../../state/result.ts";
+import type { ManagerApi } from "../../swarm/engine.ts";
+import { isBeltError, messageOf } from "../../util/errors.ts";
+import { findingLine } from "../../util/finding.ts";
+import { recordVerification, verificationFindings, verifiedIn, withVerification } from "../volumes/backup/verified.ts";
+import { backupCommand, moveCommand, readVolumeRecord, updateVolumeRecord, type VolumeRecord } from "../volumes/record.ts";
+import { abandonedIn } from "./abandoned-pauses.ts";
 import type { Reporter } from "./reports.ts";
+import { type Open, SideJob, withOwn } from "./side-job.ts";
 
 const alertKey = "upkeep volumes";
 /** The longest time until a backup that has failed is tried again, in milliseconds. Each try may stop services. */
 const retryMs = 3_600_000;
+/** The least time between two verifications, should the result of one not be recorded; in milliseconds. */
+const verifyAgainMs = 300_000;
 
-/** The watcher's backups of volumes. They may take hours, so they run beside its rounds, on connections of their own. */
-export class VolumeBackups implements AsyncDisposable {
+type Alerts = readonly (readonly [string, string])[];
+
+/** The watcher's backups of volumes and their verification. They take turns, because removing old backups needs the store for itself. */
+export class VolumeBackups {
+  readonly job = new SideJob();
   readonly #reporter: Reporter;
   #record: VolumeRecord | undefined;
-  #running: { readonly ended: Promise<void>; readonly stop: AbortController } | undefined;
   #failure: { readonly atMs: number; readonly text: string } | undefined;
+  #verifiedMs = Number.NEGATIVE_INFINITY;
+  #wasBackupLast = false;
+  #isConfigured = false;
   #isDue = false;
+  /** Whether the record was read while no job could change it. */
+  #isCurrent = false;
 
   constructor(reporter: Reporter) {
     this.#reporter = reporter;
   }
 
-  /** The alert about the last backup, if that has failed. */
-  get failures(): readonly (readonly [string, string])[] {
-    return this.#failure ? [[alertKey, this.#failure.text]] : [];
+  /** The alerts about backups and verifications that have failed, by their keys. */
+  failures(context: ClusterContext): Alerts {
+    const record = this.#record;
+    const abandoned: Alerts = (record ? abandonedIn(record) : []).map(({ service }) => [
+      `volumes of ${service}`,
+      `the backup of ${service} failed: belt stopped responding while it had the service stopped, so the watcher has started ${service} again. To back it up: ${backupCommand}`,
+    ]);
+    const unverified: Alerts = (record ? verificationFindings(context, record) : [])
+      .filter(({ code }) => code === "backup.verify-failed")
+      .map((one) => ["upkeep verify", findingLine(one)]);
+    return [...(this.#failure ? [[alertKey, this.#failure.text] as const] : []), ...abandoned, ...unverified];
+  }
+
+  /** The alerts about moves that have not finished, for a cluster that no operator is changing. */
+  unfinishedMoves({ machines }: Observed): Alerts {
+    const ids = new Set(machines.flatMap(({ machine }) => machine?.id ?? []));
+    return (this.#record?.moves ?? [])
+      .filter(({ stage, from, to, machineIds }) => (stage === "copying" ? [from] : [from, to]).some((name) => ids.has(machineIds[name] ?? "")))
+      .map((move) => [
+        `move of ${move.volumes[0]}`,
+        `the move of ${move.volumes.join(", ")} from ${move.from} to ${move.to} has not finished. To finish it: ${moveCommand(move)}`,
+      ]);
   }
 
   /** An alert of an earlier watcher lasts until a backup has passed. */
@@ -32,16 +67,12 @@ export class VolumeBackups implements AsyncDisposable {
     return this.#isDue ? [alertKey] : [];
   }
 
-  /** Resolves when no backup runs. */
-  get idle(): Promise<void> | undefined {
-    return this.#running?.ended;
-  }
-
-  /** Reads what has been backed up, for a cluster that backs up volumes. */
+  /** Reads the record of volumes. */
   async read({ spec, deps }: ClusterContext, manager: ManagerApi, signal: AbortSignal): Promise<void> {
     const { volumes } = spec.backup ?? {};
+    [this.#isConfigured, this.#isCurrent] = [volumes !== undefined, !this.job.ended];
     // Healing does not wait for this record. The check of the backups' age reports one that cannot be read.
-    this.#record = volumes && (await readVolumeRecord(manager, signal).catch(() => this.#record));
+    this.#record = await readVolumeRecord(manager, signal).catch(() => this.#record);
     const ageMs = deps.clock.now() - Date.parse(this.#record?.backedUpAt ?? "1970");
     this.#isDue = this.#record !== undefined && volumes?.everyMs !== undefined && ageMs >= volumes.everyMs;
     if (!this.#isDue) this.#failure = undefined;
@@ -49,7 +80,7 @@ export class VolumeBackups implements AsyncDisposable {
 
   /** For the alert about a lost machine: its newest backups, and the command that restores them. Empty if volumes are not backed up. */
   advice(machine: string): string {
-    if (!this.#record) return "";
+    if (!this.#record || !this.#isConfigured) return "";
     const own = this.#record.backups.filter(({ node }) => node === machine);
     const runs = Map.groupBy(
       own.filter(({ machineId }) => machineId === own[0]?.machineId),
@@ -63,43 +94,64 @@ export class VolumeBackups implements AsyncDisposable {
     return texts.join("") || " None of its volumes has a backup.";
   }
 
-  /** Starts a backup if one is due, or if a killed one has left services stopped. */
-  startIfDue(
-    { spec, deps }: ClusterContext,
-    services: readonly SwarmService[],
-    open: () => Promise<ClusterContext>,
-  ): void {
-    const waitMs = Math.min(spec.backup?.volumes?.everyMs ?? retryMs, retryMs);
-    const isWanted = this.#isDue || services.some(({ goal }) => goal.haltedBy === backupCommand);
-    if (this.#running || !isWanted || (this.#failure && deps.clock.elapsed() - this.#failure.atMs < waitMs)) return;
-    const stop = new AbortController();
-    const ended = this.#backUp(open, stop.signal)
-      .catch((error: unknown) => {
-        if (stop.signal.aborted || error instanceof LockHeld) return;
-        this.#failure = { atMs: deps.clock.elapsed(), text: `cannot back up all volumes: ${messageOf(error)}` };
-        this.#reporter.event("error", this.#failure.text);
-      })
-      .finally(() => {
-        this.#running = undefined;
-      });
-    this.#running = { ended, stop };
+  /** Starts a backup or a verification, if one is due. */
+  startIfDue(context: ClusterContext, open: Open): void {
+    if (!this.#isCurrent) return;
+    const { clock } = context.deps;
+    const waitMs = Math.min(context.spec.backup?.volumes?.everyMs ?? retryMs, retryMs);
+    const backsUp = this.#isDue && !(this.#failure && clock.elapsed() - this.#failure.atMs < waitMs);
+    // Backups that take longer than their interval are always due.
+    const verifies = this.#isVerificationDue(context) && (!backsUp || this.#wasBackupLast);
+    if (!backsUp && !verifies) return;
+    this.#wasBackupLast = !verifies;
+    this.job.start(async (signal) => {
+      try {
+        await withOwn(open, (own) => (verifies ? this.#verify(own, signal) : this.#backUp(own, signal)));
+      } catch (error) {
+        if (signal.aborted || error instanceof LockHeld) return;
+        const text = `cannot ${verifies ? "verify the backups of" : "back up all"} volumes: ${messageOf(error)}`;
+        if (verifies) this.#verifiedMs = clock.elapsed();
+        else this.#failure = { atMs: clock.elapsed(), text };
+        this.#reporter.event("error", text);
+      }
+    });
   }
 
-  /** Interrupts a backup, which starts the services that it has stopped. */
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.#running?.stop.abort(new BeltError("interrupted", "the watcher has ended"));
-    await this.idle;
+  /** After a failure, the next backup is verified at once. */
+  #isVerificationDue({ spec, deps: { clock } }: ClusterContext): boolean {
+    const [record, everyMs] = [this.#record, spec.backup?.volumes?.verifyEveryMs];
+    if (everyMs === undefined || !record?.backups.length || clock.elapsed() - this.#verifiedMs < verifyAgainMs) return false;
+    const { at = "1970", failure } = verifiedIn(record);
+    return clock.now() - Date.parse(at) >= everyMs || (failure !== undefined && (record.backedUpAt ?? "") > failure.at);
   }
 
-  async #backUp(open: () => Promise<ClusterContext>, signal: AbortSignal): Promise<void> {
+  async #backUp(context: ClusterContext, signal: AbortSignal): Promise<void> {
     const { backUpVolumes } = await import("../volumes/backup/take.ts");
-    const context = await open();
-    await using _fleet = context.fleet;
-    await using _sessions = context.sessions;
-    const command = { command: "watch", machines: [], signal, takesAway: true };
-    const { failures, store } = await underLock(context, command, (held) => backUpVolumes(held, []));
-    if (failures.length > 0) throw new Error(failures.map(({ error }) => error.message).join("; "));
+    const outcome = await run(context, signal, (held) => backUpVolumes(held, []));
+    requirePassed(outcome);
     [this.#failure, this.#isDue] = [undefined, false];
-    this.#reporter.event("upkeep", `back up the volumes to ${store}: done`);
+    this.#reporter.event("upkeep", `back up the volumes to ${outcome.store}: done`);
   }
+
+  async #verify(context: ClusterContext, signal: AbortSignal): Promise<void> {
+    const { verifyBackups } = await import("../volumes/backup/catalog.ts");
+    const verifying = run(context, signal, async (held) => recordVerification(held, {}, await verifyBackups(held, {})));
+    const outcome = await verifying.catch(async (error: unknown) => {
+      if (signal.aborted || isBeltError(error, "guard.lock")) throw error;
+      const found = { atMs: context.deps.clock.now(), named: [], passed: [], errors: [messageOf(error)] };
+      await updateVolumeRecord(await openSwarm(context, signal), (record) => withVerification(record, found), signal);
+      throw error;
+    });
+    requirePassed(outcome);
+    this.#reporter.event("upkeep", "verify the backups of volumes: done");
+  }
+}
+
+/** It gets no verdict, which would wait under the lock: the rounds see what is wrong. */
+function run<Result extends Outcome>(context: ClusterContext, signal: AbortSignal, work: Work<Result>): Promise<Result> {
+  return underLock(context, { command: "watch", machines: [], signal, takesAway: true, isUnjudged: true }, work);
+}
+
+function requirePassed({ failures }: Outcome): void {
+  if (failures.length > 0) throw new Error(failures.map(({ error }) => error.message).join("; "));
 }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { type ClusterContext, providerNames } from "../../core/context.ts";
-import { managersVia } from "../../core/observe/managers.ts";
+import { type Managers, managersVia } from "../../core/observe/managers.ts";
 import { observedFrom } from "../../core/observe/observe.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import { querySwarm, readingDeadlineMs, type SwarmAnswer } from "../../core/observe/query-swarm.ts";
@@ -20,7 +20,8 @@ import { type FindingReport, findingLine, reportOf } from "../../util/finding.ts
 import type { BackupPlace } from "../backup/store.ts";
 import type { Condition } from "../doctor/condition.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
-import { newsOf, type Wrong, withFindings } from "./alerts.ts";
+import { AbandonedPauses } from "./abandoned-pauses.ts";
+import { type News, newsOf, subjectOf, type Wrong, withFindings } from "./alerts.ts";
 import { conclusionsOf, isCreation } from "./attempts.ts";
 import { settled, startedAgain, withFailure, withHeartbeat } from "./bookkeeping.ts";
 import { beat } from "./channels.ts";
@@ -34,6 +35,7 @@ import { Repairer, type Turn, textOf } from "./repairer.ts";
 import { Reporter, type WatchReport } from "./reports.ts";
 import { affordable, decideScaling, lowKey, withExtras } from "./scale.ts";
 import { type HealthReader, Survey } from "./survey.ts";
+import { SideJob } from "./side-job.ts";
 import { Timers } from "./timers.ts";
 import { Upkeep } from "./upkeep.ts";
 import { VolumeBackups } from "./volume-backups.ts";
@@ -75,13 +77,16 @@ const suspendedMs = 60_000;
 
 /** What one round has seen. */
 interface Round {
-  readonly manager: ManagerApi;
+  readonly manager: Managers;
   readonly observed: Observed;
   readonly record: SharedRecord;
+  readonly revision: Revision;
   /** The manager's time, in milliseconds since the epoch. */
   readonly nowMs: number;
   /** Who is changing the cluster; empty if nobody is. */
   readonly busy: string;
+  /** Whether that is a watcher, this one or another. */
+  readonly isOwnWork: boolean;
 }
 
 /** The control loop. Each round observes, decides, takes the cluster's lock like an operator, decides again, and makes one repair. */
@@ -98,10 +103,14 @@ export class Watcher implements AsyncDisposable {
   readonly #repairer: Repairer;
   readonly #upkeep: Upkeep;
   readonly #volumeBackups: VolumeBackups;
+  readonly #pauses: AbandonedPauses;
+  /** The managers, unless the last round saw none. */
+  #managers: Managers | undefined;
   readonly #flapping = new Flapping();
   /** The cluster as the revision with this digest describes it. */
   #context: ClusterContext;
   #digest: string | undefined;
+  #revision: Revision | undefined;
   #openedMs = 0;
   #manager = "";
   #nodeStates = "";
@@ -126,21 +135,23 @@ export class Watcher implements AsyncDisposable {
     this.#outbox = new Outbox(this.#id, this.#reporter);
     this.#repairer = new Repairer(this.#id, this.#reporter, this.#outbox);
     this.#volumeBackups = new VolumeBackups(this.#reporter);
+    this.#pauses = new AbandonedPauses(this.#reporter, options.once ?? false);
     this.#upkeep = new Upkeep(this.#reporter, options.backups);
   }
 
   /** Watches until the signal aborts, or the cluster is removed. No error of a round ends it, except with `once`. */
   async run(signal: AbortSignal): Promise<void> {
-    await using backups = this.#volumeBackups;
+    await using _upkeep = this.#upkeep;
+    await using backups = this.#volumeBackups.job;
     signal.addEventListener("abort", () => backups[Symbol.asyncDispose](), { once: true });
     const ended = new AbortController();
-    const beating = this.#beat(ended.signal).catch(() => {}); // it ends with the watcher
+    const loops = Promise.allSettled([this.#beat(ended.signal), this.#guardPauses(ended.signal)]); // they end with the watcher
     try {
       await this.#rounds(signal);
-      if (this.#options.once) await this.#volumeBackups.idle;
+      if (this.#options.once) await backups.ended;
     } finally {
       ended.abort(noLongerNeeded);
-      await beating;
+      await loops;
     }
   }
 
@@ -154,6 +165,19 @@ export class Watcher implements AsyncDisposable {
       if (error && !hasFailed) this.#reporter.event("error", error);
       if (this.#options.once) return;
       hasFailed = error !== "";
+    }
+  }
+
+  /** Looks for services that a dead backup has left stopped, also during a long repair. */
+  async #guardPauses(signal: AbortSignal): Promise<void> {
+    if (this.#options.dryRun) return;
+    const looking = new SideJob();
+    signal.addEventListener("abort", () => looking[Symbol.asyncDispose](), { once: true });
+    for (;;) {
+      await this.#own.deps.clock.sleep(everyMs.swarm, signal);
+      const managers = this.#managers;
+      if (managers) looking.start((inner) => this.#pauses.look(this.#context, managers, inner));
+      await looking.ended;
     }
   }
 
@@ -191,6 +215,8 @@ export class Watcher implements AsyncDisposable {
     this.#roundMs = this.#own.deps.clock.elapsed();
     this.#progress.isAwaiting = false;
     const seen = await this.#observe(signal);
+    if (seen && !this.#managers && !this.#options.dryRun) await this.#pauses.look(this.#context, seen.manager, signal);
+    this.#managers = seen?.manager;
     if (!seen) return;
     const { manager, observed, nowMs, busy } = seen;
     const context = this.#context;
@@ -200,13 +226,14 @@ export class Watcher implements AsyncDisposable {
     const repair = this.#repairer.next(decision.due);
     const paused = seen.record.pausedBy && `paused by ${seen.record.pausedBy}; to continue: belt watch resume`;
     const hindrance = paused || busy || this.#list.error;
-    const wrong = this.#currentProblems(decision, seen, hindrance);
+    const wrong = this.#currentProblems(decision, seen, paused || this.#list.error);
     const seenMs = context.deps.clock.now();
     Object.assign(this.metrics, { seenMs, isBlind: false, watched, conditions: wrong.conditions.size });
     this.#reporter.state("waits", hindrance ? [hindrance] : [...waits, ...this.#faults.map(findingLine)]);
     if (this.#options.dryRun)
       return this.#reporter.state("repairs", repair && !hindrance ? [`would ${textOf(repair)}`] : []);
 
+    if (repair) this.#upkeep.giveWay();
     const turn = { context, manager, faultsOf: this.#faultsOf };
     const looking = { ...turn, record: seen.record, watched, watcherId: this.#id, timers: this.#timers };
     const conclusions = busy ? [] : await conclusionsOf(context, looking, signal);
@@ -221,17 +248,19 @@ export class Watcher implements AsyncDisposable {
       !repair &&
       watched.every(({ state }) => state === "well") &&
       this.#survey.conditions.every(({ name, kind }) => name !== "services" || kind === "warning");
+    const { revision } = seen;
     const keeping = {
       observed,
       record,
       isWell,
       conditions: this.#survey.conditions,
       services: this.#survey.workload.services,
+      open: () => this.#options.open(revision),
+      isLastRound: this.#options.once ?? false,
     };
     const doesUpkeep = livingWatchers(record, nowMs)[0] === this.#id;
     const news = await this.#upkeep.keepUp(context, doesUpkeep ? keeping : undefined, signal);
-    const open = async () => this.#options.open(await readRevision(this.#own, manager, this.#digest ?? "", signal));
-    if (doesUpkeep && !repair) this.#volumeBackups.startIfDue(context, keeping.services, open);
+    if (doesUpkeep && !repair && !this.#pauses.isAnyStopped) this.#volumeBackups.startIfDue(context, keeping.open);
     if (!repair && news.length === 0) return;
     const after = await this.#outbox.note(context, manager, () => ({ news }), signal);
     await this.#outbox.deliver(context, { manager, record: after }, signal);
@@ -263,8 +292,10 @@ export class Watcher implements AsyncDisposable {
         "no cluster file with a watch section has been applied yet; to apply yours: belt up",
       ]);
     // Also reopen periodically: Node.js 20 holds some memory for each call until its connection closes.
-    if (record.revision.digest !== this.#digest || beganMs - this.#openedMs >= everyMs.reopen) {
+    const revision = this.#revision;
+    if (!revision || record.revision.digest !== this.#digest || beganMs - this.#openedMs >= everyMs.reopen) {
       const opened = await this.#open(manager, record.revision.digest, signal);
+      this.#managers = undefined;
       await this[Symbol.asyncDispose]();
       [this.#context, this.#digest, this.#openedMs] = [opened, record.revision.digest, beganMs];
       list.expire();
@@ -299,12 +330,15 @@ export class Watcher implements AsyncDisposable {
     const busy = isBusy
       ? `\`${holder.command}\`, run by ${holder.user} on ${holder.host}, is changing the cluster`
       : "";
-    return { manager, observed, record, nowMs, busy };
+    return { manager, observed, record, revision, nowMs, busy, isOwnWork: Boolean(isBusy) && holder?.command === "belt watch" };
   }
 
   async #open(manager: ManagerApi, digest: string, signal: AbortSignal): Promise<ClusterContext> {
     try {
-      return await this.#options.open(await readRevision(this.#own, manager, digest, signal));
+      const revision = await readRevision(this.#own, manager, digest, signal);
+      const opened = await this.#options.open(revision);
+      this.#revision = revision;
+      return opened;
     } catch (error) {
       if (isBeltError(error) && !error.retryable && !this.#options.dryRun)
         await updateRecord(manager, (record) => withFailure(record, this.#id, error.code), signal).catch(() => {});
@@ -417,7 +451,7 @@ export class Watcher implements AsyncDisposable {
     };
   }
 
-  #currentProblems(decision: Decision, { observed, record, nowMs, busy }: Round, hindrance: string): Wrong {
+  #currentProblems(decision: Decision, { observed, record, nowMs, busy, isOwnWork }: Round, hindrance: string): Wrong {
     const flapping = this.#flapping;
     flapping.see(decision.watched, this.#roundMs, busy !== "");
     const living = livingWatchers(record, nowMs);
@@ -431,6 +465,7 @@ export class Watcher implements AsyncDisposable {
     const { workload, unfit } = this.#survey;
     const mayMove = this.#context.spec.drain.localVolumes === "move";
     const moved = mayMove ? [] : movedServices({ ...workload, nodes: observed.nodes ?? [] });
+    const moves = this.#volumeBackups.unfinishedMoves(observed);
     const known = {
       health: this.#survey.conditions,
       faultsOf: this.#faultsOf,
@@ -439,7 +474,8 @@ export class Watcher implements AsyncDisposable {
       more: [
         ...flapping.conditions,
         ...this.#upkeep.failures,
-        ...this.#volumeBackups.failures,
+        ...this.#volumeBackups.failures(this.#context),
+...moves.filter(([key]) => (!busy || isOwnWork) && this.#timers.ageMs(key) >= alertAfterMs),
         ...moved,
         ...unfit.conditions,
       ],
@@ -447,6 +483,7 @@ export class Watcher implements AsyncDisposable {
         ...flapping.lasting,
         ...ofOthers,
         ...attempted,
+...moves.map(([key]) => key),
         ...this.#upkeep.unknown,
         ...this.#volumeBackups.lasting,
         ...unfit.lasting,
@@ -457,7 +494,7 @@ export class Watcher implements AsyncDisposable {
 
   /** Records the heartbeat and the alerts, and drops outdated entries. No alert is raised while an operator holds the lock. */
   async #keepRecord(
-    { manager, record, nowMs, busy }: Round,
+    { manager, record, nowMs, busy, isOwnWork }: Round,
     { watched, wrong, isStale }: Pick<Decision, "watched"> & { readonly wrong: Wrong; readonly isStale: boolean },
     signal: AbortSignal,
   ): Promise<SharedRecord> {
@@ -470,11 +507,14 @@ export class Watcher implements AsyncDisposable {
     const forgetMs = 2 * (spec.watch?.restartAfterMs ?? 0);
     const change = (before: SharedRecord) => {
       // If the record's attempts changed after this round's observation, the observation is too old to act on.
-      const isCurrent = !busy && isDeepStrictEqual([before.tries, before.attempts], [record.tries, record.attempts]);
+      const isCurrent = isDeepStrictEqual([before.tries, before.attempts], [record.tries, record.attempts]);
+      // Under a watcher's lock, problems still begin. A repair tells of its machines itself.
+      const isRepaired = (key: string): boolean => Object.keys(before.attempts).some((name) => subjectOf(key).endsWith(` ${name}`));
+      const isTold = ({ key, state }: News): boolean => !busy || (isOwnWork && state === "begins" && !isRepaired(key));
       return {
         ...withHeartbeat(before, { id: this.#id, who: `${deps.username} on ${deps.hostname}`, nowMs }),
-        ...(isCurrent && settled(before, watched, { timers, forgetMs })),
-        news: isCurrent ? newsOf(before, wrong) : [],
+        ...(isCurrent && !busy && settled(before, watched, { timers, forgetMs })),
+        news: isCurrent ? newsOf(before, wrong).filter(isTold) : [],
       };
     };
     const { news, ...rest } = change(record);

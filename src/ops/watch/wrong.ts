@@ -29,8 +29,15 @@ export function movedServices(placements: Placements): readonly (readonly [strin
   return movedFindings(placements).map((one) => [`moved ${one.subject}`, findingLine(one)]);
 }
 
-/** The first has its own alert, and the second is a choice in the cluster file. */
-const unalerted: readonly unknown[] = ["services.left-data", "backup.volumes-unset"];
+/** These have their own alerts, except the last, which is a choice in the cluster file. */
+const unalerted: readonly unknown[] = ["services.left-data", "backup.verify-failed", "backup.volumes-unset"];
+
+/** These share their fix with other findings, each of which needs an alert of its own. */
+const keyedBySubject: readonly unknown[] = ["backup.volumes-uncovered", "backup.volumes-shrunk"];
+
+function keyOf({ name, code, subject, fix, machines }: Condition): string {
+  return `${name} ${digest(keyedBySubject.includes(code) ? [code, subject] : [fix, machines])}`;
+}
 
 /** The decision tells of the machines; all else is alerted once it has lasted. */
 export function wrongIn({ alerts, watched, due, lasting }: Decision, known: Known, timers: Timers): Wrong {
@@ -43,7 +50,7 @@ export function wrongIn({ alerts, watched, due, lasting }: Decision, known: Know
   const others = health
     .filter(({ code }) => !unalerted.includes(code))
     .filter((one) => !isOfMachine(one) && (one.kind !== "unknown" || one.name === "backup"))
-    .map((one) => [`${one.name} ${digest([one.fix, one.machines])}`, findingLine(one)] as const);
+    .map((one) => [keyOf(one), findingLine(one)] as const);
   const hindered = due
     .filter(({ action }) => hindrance && action !== "add" && action !== "remove")
     .map(({ desired, reason }) => [`machine ${desired.name}`, `${reason}; ${hindrance}`] as const);

@@ -59,26 +59,27 @@ export async function pausedServices({ calls }: Managers, signal: AbortSignal): 
 export async function whileStopped(held: Held, pause: Pause, copy: () => Promise<void>): Promise<void> {
   const { context, signal } = held;
   const { host, volumes } = pause;
-  await using ending = new AsyncDisposableStack();
-  ending.defer(held.unlock);
+  await using _lock = { [Symbol.asyncDispose]: held.unlock };
   const { managers, stops } = await lockFor(held, pause);
-  const leases = new Map<string, string>();
-  for (const stack of new Set(stops.map(({ spec }) => stackOf(spec)))) {
-    const lease = ending.use(stackLease(context, { managers, stack }, signal));
-    await lease.take(held.holder);
-    leases.set(stack, lease.name);
-  }
+  const stacks = new Set(stops.map(({ spec }) => stackOf(spec)));
+  const leases = new Map([...stacks].map((stack) => [stack, stackLease(context, { managers, stack }, signal)]));
+  await using _leases = {
+    [Symbol.asyncDispose]: async () => {
+      for (const lease of leases.values()) await lease[Symbol.asyncDispose]();
+    },
+  };
+  for (const lease of leases.values()) await lease.take(held.holder);
   const names = stops.map(({ name }) => name);
   const group = new ServiceGroup(context, managers, names);
   const own = async (inner: AbortSignal): Promise<readonly Paused[]> =>
-    (await pausedServices(managers, inner)).filter(({ halt }) => leases.values().some((name) => name === halt.lease));
+    (await pausedServices(managers, inner)).filter(({ halt }) => leases.values().some(({ name }) => name === halt.lease));
   // A service that was scaled up and down again has the same spec, but another previous one.
   const readSpecs = async () => new Map((await own(signal)).map(({ id, spec, previous }) => [id, [spec, previous]]));
   const tasks = await managers.tasks.list(host.node?.id, signal);
   if (names.length > 0) emit(context, { event: "note", message: `stopping ${names.join(", ")} for the backup` });
   try {
     const halt = { command: backupCommand, node: host.node?.hostname ?? host.name };
-    await group.change((spec) => haltedSpec(spec, { ...halt, lease: leases.get(stackOf(spec)) }), signal);
+    await group.change((spec) => haltedSpec(spec, { ...halt, lease: leases.get(stackOf(spec))?.name }), signal);
     const before = await readSpecs();
     await held.unlock();
     await group.awaitStopped(host, { volumes, tasks }, signal);
