@@ -80,7 +80,11 @@ export function volumesOn(context: ClusterContext): Volumes {
     restore: (restore, outer) =>
       locked("restore", outer, async ({ signal }) => (await restoring()).restoreVolumes(context, restore, signal)),
     planRestore: async (restore, signal) => (await restoring()).planRestore(context, restore, signal),
-    verify: (choice, signal) => locked("verify", signal, async (held) => (await catalog()).verifyBackups(held, choice)),
+    verify: (choice, signal) =>
+      locked("verify", signal, async (held) => {
+        const outcome = await (await catalog()).verifyBackups(held, choice);
+        return await (await import("../ops/volumes/backup/verified.ts")).recordVerification(held, choice, outcome);
+      }),
     key: async () => (await import("../ops/volumes/backup/store.ts")).volumeKey(context),
   };
 }

@@ -7,7 +7,7 @@ export type FindingCode =
   | `${string}.unknown`
   | `address.${"unreachable" | "blocked"}`
   | `backup.${"missing" | "overdue" | "old-keys" | "volumes-missing" | "volumes-overdue" | "volumes-unset"}`
-  | "backup.unchecked"
+  | `backup.${"unchecked" | "verify-failed" | "verify-overdue"}`
   | `balancer.${"missing" | "no-targets" | "left-out" | "empty-groups" | "check-fails" | "port-unpublished"}`
   | `balancer.${"port-partly-published" | "proxy-stopped" | "port-taken" | "machine-off"}`
   | `certificates.${"expired" | "expiring" | "external-ca" | "ca-lost" | "ca-outdated" | "rotation-interrupted"}`

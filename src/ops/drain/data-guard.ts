@@ -19,6 +19,7 @@ import { sawMade } from "../../state/attach-machine.ts";
 import type { Engine, SwarmNode, SwarmService, TaskRecord } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { noManager } from "../../swarm/managers.ts";
+import { haltOf, refuseHalted } from "../../swarm/tasks/data-spec.ts";
 import { holdOf } from "../../swarm/tasks/holds.ts";
 import {
   disposableIn,
@@ -266,6 +267,7 @@ export async function guardMove(
   const work = await readWorkload(context, manager, signal);
   const isAllowed = allows(context, consent);
   const risks = await risksOn(context, { work, nodes, returns, removes, measures: !isAllowed }, signal);
+  if (!isAllowed && !returns) await refusePaused({ manager, nodes }, work, signal);
   if (!isAllowed) refuseDataLoss(refusalsOf(risks, work));
   else if (!returns) {
     const ending = nodes.filter((node) => !removes || diskMountsOf(context.spec, machineNameOf(node)).length === 0);
@@ -279,6 +281,16 @@ export async function guardMove(
     return risk.node && risk.unknown !== undefined ? [[risk.node.id, keepers] as const] : [];
   });
   return new Map([...taskDataOf(risks), ...assumed]);
+}
+
+/** A service in the pause of a backup has no task for the guard to see, and could not start again on a drained node. */
+async function refusePaused({ manager, nodes }: Draining, { services }: SwarmWork, signal: AbortSignal): Promise<void> {
+  for (const { id } of services.filter(({ goal }) => goal.haltedBy)) {
+    const { spec = {} } = (await manager.services.specs(id, signal)) ?? {};
+    const halt = haltOf(spec);
+    if (halt?.lease && nodes.some(({ hostname, status }) => hostname === halt.node && status === "ready"))
+      refuseHalted(spec);
+  }
 }
 
 /** The data of the tasks on these nodes, without those that cannot be asked. */

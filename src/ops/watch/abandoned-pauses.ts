@@ -70,7 +70,11 @@ export class AbandonedPauses {
 }
 
 /** A backup of belt 0.3 has no lease: it holds the cluster's lock during its pause. */
-async function lockOfBackup(context: ClusterContext, managers: Managers, signal: AbortSignal): ReturnType<typeof leaseOf> {
+async function lockOfBackup(
+  context: ClusterContext,
+  managers: Managers,
+  signal: AbortSignal,
+): ReturnType<typeof leaseOf> {
   const holder = await swarmHolder(context, managers, signal);
   return holder && [backupCommand, "belt watch"].includes(holder.command)
     ? { isAlive: !holder.expired, renewal: `${holder.owner} ${holder.beatMs}` }

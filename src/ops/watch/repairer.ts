@@ -100,7 +100,13 @@ export class Repairer {
     await delivering;
     outer.throwIfAborted();
     // Upkeep takes the lock for moments, which is no fault of the repair.
-    if (!opened && ended.status === "rejected" && ended.reason instanceof LockHeld && ended.reason.holder.command === "belt watch") return;
+    if (
+      !opened &&
+      ended.status === "rejected" &&
+      ended.reason instanceof LockHeld &&
+      ended.reason.holder.command === "belt watch"
+    )
+      return;
     const thrown = ended.status === "rejected" ? messageOf(ended.reason) : undefined;
     const isMiss = !opened && (ended.status === "fulfilled" || isBeltError(ended.reason, "guard.lock"));
     const misses = (this.#misses.get(keyOf(decided)) ?? 0) + 1;

@@ -65,7 +65,9 @@ type Finder = (signal: AbortSignal) => Promise<Chore | undefined> | Chore | unde
 /** The watcher's chores. One that fails is a condition until it passes, and holds up no other. */
 export class Upkeep implements AsyncDisposable {
   /** The chores that may take long, and so run beside the rounds. */
-  readonly #jobs = new Map<Kind, SideJob>((["backup", "reinstall", "prune", "renewal"] as const).map((kind) => [kind, new SideJob()]));
+  readonly #jobs = new Map<Kind, SideJob>(
+    (["backup", "reinstall", "prune", "renewal"] as const).map((kind) => [kind, new SideJob()]),
+  );
   readonly #news: News[] = [];
   #isJournalOld = false;
   readonly #reporter: Reporter;
@@ -116,8 +118,12 @@ export class Upkeep implements AsyncDisposable {
       ["traffic", () => this.#dueTraffic(context, keeping, signal)],
       ["backup", (inner) => dueBackup(context, this.#place(context), inner)],
       ["release", () => dueRelease(context, keeping)],
-      ["reinstall", () => dueReinstall(own, keeping)],
-      ["prune", (inner) => context.spec.watch?.prune && withOwn(keeping.open, (own) => duePruning(own, keeping.observed, inner))],
+      ["reinstall", () => dueReinstall(context, keeping)],
+      [
+        "prune",
+        (inner) =>
+          context.spec.watch?.prune && withOwn(keeping.open, (own) => duePruning(own, keeping.observed, inner)),
+      ],
       ["renewal", () => (keeping.isWell ? dueRenewal(context, keeping.observed) : undefined)],
     ];
     for (const [kind, find] of finders) {
@@ -222,7 +228,7 @@ function dueReinstall(context: ClusterContext, { record }: Keeping): Chore | und
   if (names.length === 0) return undefined;
   const run = async (signal: AbortSignal, own: ClusterContext): Promise<undefined> => {
     const { install } = await import("./install/install.ts");
-    const [failure] = (await install(context, names, {}, signal)).failures;
+    const [failure] = (await install(own, names, {}, signal)).failures;
     if (failure) throw failure.error;
   };
   return { what: `install the watcher on ${compressNames(names)} again`, run };

@@ -8,7 +8,13 @@ import type { ManagerApi } from "../../swarm/engine.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
 import { findingLine } from "../../util/finding.ts";
 import { recordVerification, verificationFindings, verifiedIn, withVerification } from "../volumes/backup/verified.ts";
-import { backupCommand, moveCommand, readVolumeRecord, updateVolumeRecord, type VolumeRecord } from "../volumes/record.ts";
+import {
+  backupCommand,
+  moveCommand,
+  readVolumeRecord,
+  updateVolumeRecord,
+  type VolumeRecord,
+} from "../volumes/record.ts";
 import { abandonedIn } from "./abandoned-pauses.ts";
 import type { Reporter } from "./reports.ts";
 import { type Open, SideJob, withOwn } from "./side-job.ts";
@@ -55,7 +61,9 @@ export class VolumeBackups {
   unfinishedMoves({ machines }: Observed): Alerts {
     const ids = new Set(machines.flatMap(({ machine }) => machine?.id ?? []));
     return (this.#record?.moves ?? [])
-      .filter(({ stage, from, to, machineIds }) => (stage === "copying" ? [from] : [from, to]).some((name) => ids.has(machineIds[name] ?? "")))
+      .filter(({ stage, from, to, machineIds }) =>
+        (stage === "copying" ? [from] : [from, to]).some((name) => ids.has(machineIds[name] ?? "")),
+      )
       .map((move) => [
         `move of ${move.volumes[0]}`,
         `the move of ${move.volumes.join(", ")} from ${move.from} to ${move.to} has not finished. To finish it: ${moveCommand(move)}`,
@@ -120,7 +128,8 @@ export class VolumeBackups {
   /** After a failure, the next backup is verified at once. */
   #isVerificationDue({ spec, deps: { clock } }: ClusterContext): boolean {
     const [record, everyMs] = [this.#record, spec.backup?.volumes?.verifyEveryMs];
-    if (everyMs === undefined || !record?.backups.length || clock.elapsed() - this.#verifiedMs < verifyAgainMs) return false;
+    if (everyMs === undefined || !record?.backups.length || clock.elapsed() - this.#verifiedMs < verifyAgainMs)
+      return false;
     const { at = "1970", failure } = verifiedIn(record);
     return clock.now() - Date.parse(at) >= everyMs || (failure !== undefined && (record.backedUpAt ?? "") > failure.at);
   }
@@ -148,7 +157,11 @@ export class VolumeBackups {
 }
 
 /** It gets no verdict, which would wait under the lock: the rounds see what is wrong. */
-function run<Result extends Outcome>(context: ClusterContext, signal: AbortSignal, work: Work<Result>): Promise<Result> {
+function run<Result extends Outcome>(
+  context: ClusterContext,
+  signal: AbortSignal,
+  work: Work<Result>,
+): Promise<Result> {
   return underLock(context, { command: "watch", machines: [], signal, takesAway: true, isUnjudged: true }, work);
 }
 

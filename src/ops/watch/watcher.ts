@@ -34,8 +34,8 @@ import { Outbox } from "./outbox.ts";
 import { Repairer, type Turn, textOf } from "./repairer.ts";
 import { Reporter, type WatchReport } from "./reports.ts";
 import { affordable, decideScaling, lowKey, withExtras } from "./scale.ts";
-import { type HealthReader, Survey } from "./survey.ts";
 import { SideJob } from "./side-job.ts";
+import { type HealthReader, Survey } from "./survey.ts";
 import { Timers } from "./timers.ts";
 import { Upkeep } from "./upkeep.ts";
 import { VolumeBackups } from "./volume-backups.ts";
@@ -330,7 +330,15 @@ export class Watcher implements AsyncDisposable {
     const busy = isBusy
       ? `\`${holder.command}\`, run by ${holder.user} on ${holder.host}, is changing the cluster`
       : "";
-    return { manager, observed, record, revision, nowMs, busy, isOwnWork: Boolean(isBusy) && holder?.command === "belt watch" };
+    return {
+      manager,
+      observed,
+      record,
+      revision,
+      nowMs,
+      busy,
+      isOwnWork: Boolean(isBusy) && holder?.command === "belt watch",
+    };
   }
 
   async #open(manager: ManagerApi, digest: string, signal: AbortSignal): Promise<ClusterContext> {
@@ -475,7 +483,7 @@ export class Watcher implements AsyncDisposable {
         ...flapping.conditions,
         ...this.#upkeep.failures,
         ...this.#volumeBackups.failures(this.#context),
-...moves.filter(([key]) => (!busy || isOwnWork) && this.#timers.ageMs(key) >= alertAfterMs),
+        ...moves.filter(([key]) => (!busy || isOwnWork) && this.#timers.ageMs(key) >= alertAfterMs),
         ...moved,
         ...unfit.conditions,
       ],
@@ -483,7 +491,7 @@ export class Watcher implements AsyncDisposable {
         ...flapping.lasting,
         ...ofOthers,
         ...attempted,
-...moves.map(([key]) => key),
+        ...moves.map(([key]) => key),
         ...this.#upkeep.unknown,
         ...this.#volumeBackups.lasting,
         ...unfit.lasting,
@@ -509,7 +517,8 @@ export class Watcher implements AsyncDisposable {
       // If the record's attempts changed after this round's observation, the observation is too old to act on.
       const isCurrent = isDeepStrictEqual([before.tries, before.attempts], [record.tries, record.attempts]);
       // Under a watcher's lock, problems still begin. A repair tells of its machines itself.
-      const isRepaired = (key: string): boolean => Object.keys(before.attempts).some((name) => subjectOf(key).endsWith(` ${name}`));
+      const isRepaired = (key: string): boolean =>
+        Object.keys(before.attempts).some((name) => subjectOf(key).endsWith(` ${name}`));
       const isTold = ({ key, state }: News): boolean => !busy || (isOwnWork && state === "begins" && !isRepaired(key));
       return {
         ...withHeartbeat(before, { id: this.#id, who: `${deps.username} on ${deps.hostname}`, nowMs }),

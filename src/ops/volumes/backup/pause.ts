@@ -72,7 +72,9 @@ export async function whileStopped(held: Held, pause: Pause, copy: () => Promise
   const names = stops.map(({ name }) => name);
   const group = new ServiceGroup(context, managers, names);
   const own = async (inner: AbortSignal): Promise<readonly Paused[]> =>
-    (await pausedServices(managers, inner)).filter(({ halt }) => leases.values().some(({ name }) => name === halt.lease));
+    (await pausedServices(managers, inner)).filter(({ halt }) =>
+      leases.values().some(({ name }) => name === halt.lease),
+    );
   // A service that was scaled up and down again has the same spec, but another previous one.
   const readSpecs = async () => new Map((await own(signal)).map(({ id, spec, previous }) => [id, [spec, previous]]));
   const tasks = await managers.tasks.list(host.node?.id, signal);

@@ -36,7 +36,10 @@ export function verifiedIn(record: VolumeRecord): Verified {
 }
 
 /** The change that a verification makes to the record. Pure. */
-export function withVerification(record: VolumeRecord, { atMs, named, passed, errors }: Verification): { readonly verified: Verified } {
+export function withVerification(
+  record: VolumeRecord,
+  { atMs, named, passed, errors }: Verification,
+): { readonly verified: Verified } {
   const at = new Date(atMs).toISOString();
   const before: Verified = named.length === 0 ? { at } : verifiedIn(record);
   const left = before.failure ? before.failure.volumes?.filter((one) => !named.includes(one)) : [];
@@ -52,9 +55,14 @@ export function withVerification(record: VolumeRecord, { atMs, named, passed, er
 }
 
 /** Records the outcome of a verification, unless it was of one chosen backup, which need not be the newest. */
-export async function recordVerification<Result extends Outcome & { readonly backups: readonly { readonly volume: string }[] }>(
+export async function recordVerification<
+  Result extends Outcome & { readonly backups: readonly { readonly volume: string }[] },
+>(
   { context, signal }: Pick<Held, "context" | "signal">,
-  { volumes: named = [], backup }: { readonly volumes?: readonly string[] | undefined; readonly backup?: string | undefined },
+  {
+    volumes: named = [],
+    backup,
+  }: { readonly volumes?: readonly string[] | undefined; readonly backup?: string | undefined },
   outcome: Result,
 ): Promise<Result> {
   if (backup !== undefined || isReadOnly()) return outcome;
@@ -69,7 +77,10 @@ export async function recordVerification<Result extends Outcome & { readonly bac
 }
 
 /** What is wrong if the cluster file says how often backups are verified, and that has failed or is late. */
-export function verificationFindings({ spec, deps }: Pick<ClusterContext, "deps" | "spec">, record: VolumeRecord): readonly Finding[] {
+export function verificationFindings(
+  { spec, deps }: Pick<ClusterContext, "deps" | "spec">,
+  record: VolumeRecord,
+): readonly Finding[] {
   const everyMs = spec.backup?.volumes?.verifyEveryMs;
   if (everyMs === undefined) return [];
   const { at, failure } = verifiedIn(record);
