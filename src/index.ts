@@ -78,7 +78,7 @@ export type { TaskListing } from "./ops/tasks/watch.ts";
 export type { BackupChoice } from "./ops/volumes/backup/catalog.ts";
 export type { VolumeBackup } from "./ops/volumes/backup/restic.ts";
 export type { RestoredVolume, VolumeRestore } from "./ops/volumes/backup/restore.ts";
-export type { VolumeBackupOutcome, VolumeBackupPlan } from "./ops/volumes/backup/take.ts";
+export type { VolumeBackupOptions, VolumeBackupOutcome, VolumeBackupPlan } from "./ops/volumes/backup/take.ts";
 export type { VolumeInfo, VolumeList } from "./ops/volumes/list.ts";
 export type { MovedVolumes } from "./ops/volumes/move/carry.ts";
 export type { VolumeMove, VolumeMoveOutcome, VolumeMovePlan } from "./ops/volumes/move/move.ts";

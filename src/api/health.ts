@@ -2,7 +2,6 @@ import { type ClusterContext, reach } from "../core/context.ts";
 import { type Picture, takePicture } from "../core/health/picture.ts";
 import { installedAs } from "../core/hosts/watcher-files.ts";
 import { machinesIn, type Observed } from "../core/observe/observed.ts";
-import { readOnce } from "../core/observe/shared-reads.ts";
 import { type Condition, conditionOf } from "../ops/doctor/condition.ts";
 import { type HealthReading, healthOf } from "../ops/doctor/health.ts";
 import { withDeadline } from "../util/async/deadline.ts";
@@ -27,7 +26,7 @@ export async function health(
   const found = await Promise.all([
     healthOf(context, observed, { ...options, picture }, signal),
     overdueBackup(context, signal),
-    overdueVolumes(context, observed, signal),
+    ofVolumes(context, observed, picture, signal),
     ofWatcher(context, observed, signal),
     exposedWatchers(context, observed),
     picture.then((one) => ofBalancer(context, one)),
@@ -115,33 +114,15 @@ async function ofWatcher(
   });
 }
 
-/** What is wrong if the cluster file says how often volumes are backed up, and that has not passed for longer. */
-async function overdueVolumes(
+async function ofVolumes(
   context: ClusterContext,
   observed: Observed,
+  picture: Promise<Picture>,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
-  const { everyMs } = context.spec.backup?.volumes ?? {};
-  const manager = everyMs === undefined ? undefined : machinesIn(observed).get(observed.by ?? "");
-  if (everyMs === undefined || !manager) return [];
-  const { readVolumeRecord } = await import("../ops/volumes/record.ts");
-  const fix = belt("volume backup");
-  const late = { ms: listMs, what: "no answer", patienceMs: () => context.sessions.patienceMs([manager]) };
-  try {
-    const { backedUpAt } = await withDeadline(late, context.deps.clock, signal, (inner) =>
-      readOnce(observed, "volumes", async () => readVolumeRecord((await reach(context, manager, inner)).engine, inner)),
-    );
-    if (backedUpAt === undefined)
-      return [warning("backup.volumes-missing", "volumes", "no backup of all volumes has passed yet", fix)];
-    const isLate = context.deps.clock.now() - Date.parse(backedUpAt) > everyMs * grace;
-    const message = `the last backup of all volumes is from ${backedUpAt.slice(0, 19)}Z`;
-    return isLate ? [warning("backup.volumes-overdue", "volumes", message, fix)] : [];
-  } catch (error) {
-    signal.throwIfAborted();
-    return [
-      unknown("backup.unknown", "volumes", `cannot tell how old the backups of volumes are: ${messageOf(error)}`, fix),
-    ];
-  }
+  if (!context.spec.backup?.volumes) return [];
+  const { volumeBackupFindings } = await import("./volume-health.ts");
+  return await volumeBackupFindings(context, { observed, picture, timeoutMs: listMs, grace }, signal);
 }
 
 /** What is wrong if the cluster file says how often backups are made, and the newest is older. */

@@ -5,7 +5,7 @@ import { underLock, type Work } from "../core/run/under-lock.ts";
 import type { BackupChoice } from "../ops/volumes/backup/catalog.ts";
 import type { VolumeBackup } from "../ops/volumes/backup/restic.ts";
 import type { RestoredVolume, VolumeRestore } from "../ops/volumes/backup/restore.ts";
-import type { VolumeBackupOutcome, VolumeBackupPlan } from "../ops/volumes/backup/take.ts";
+import type { VolumeBackupOptions, VolumeBackupOutcome, VolumeBackupPlan } from "../ops/volumes/backup/take.ts";
 import type { VolumeList } from "../ops/volumes/list.ts";
 import type { VolumeMove, VolumeMoveOutcome, VolumeMovePlan } from "../ops/volumes/move/move.ts";
 import type { NamedVolume } from "../ops/volumes/remove.ts";
@@ -32,8 +32,8 @@ export interface Volumes {
   /** The same volumes, each with its node. */
   planRemoval(volumes: readonly NamedVolume[], signal: AbortSignal): Promise<readonly NamedVolume[]>;
   /** Backs up the named volumes, or all, to the store of `backup.volumes`, and applies its retention. */
-  backUp(names: readonly string[], signal: AbortSignal): Promise<VolumeBackupOutcome>;
-  planBackup(names: readonly string[], signal: AbortSignal): Promise<VolumeBackupPlan>;
+  backUp(names: readonly string[], signal: AbortSignal, options?: VolumeBackupOptions): Promise<VolumeBackupOutcome>;
+  planBackup(names: readonly string[], signal: AbortSignal, options?: VolumeBackupOptions): Promise<VolumeBackupPlan>;
   /** The backups in the store, the newest first. Installs restic on a manager if no machine has it, as `planRestore` does. */
   backups(signal: AbortSignal): Promise<readonly VolumeBackup[]>;
   /** @throws BeltError `guard.data` before any change; `volume.failed` */
@@ -74,8 +74,9 @@ export function volumesOn(context: ClusterContext): Volumes {
     remove: (volumes, outer) =>
       locked("rm", outer, async ({ signal }) => (await removing()).removeVolumes(context, volumes, signal)),
     planRemoval: async (volumes, signal) => (await removing()).planRemoval(context, volumes, signal),
-    backUp: (names, signal) => locked("backup", signal, async (held) => (await taking()).backUpVolumes(held, names)),
-    planBackup: async (names, signal) => (await taking()).planBackup(context, names, signal),
+    backUp: (names, signal, options) =>
+      locked("backup", signal, async (held) => (await taking()).backUpVolumes(held, names, options)),
+    planBackup: async (names, signal, options) => (await taking()).planBackup(context, names, signal, options),
     backups: async (signal) => (await (await catalog()).readCatalog(context, signal)).backups,
     restore: (restore, outer) =>
       locked("restore", outer, async ({ signal }) => (await restoring()).restoreVolumes(context, restore, signal)),

@@ -167,6 +167,8 @@ export interface SwarmService {
   readonly moveLabel?: string | undefined;
   /** Whether it has the label `belt.backup=off`. */
   readonly isBackupOff?: boolean;
+  /** Whether it has the label `belt.backup.dump`. */
+  readonly hasDump?: boolean;
 }
 
 /** One mount of a container. */

@@ -8,6 +8,7 @@ export type FindingCode =
   | `address.${"unreachable" | "blocked"}`
   | `backup.${"missing" | "overdue" | "old-keys" | "volumes-missing" | "volumes-overdue" | "volumes-unset"}`
   | `backup.${"unchecked" | "verify-failed" | "verify-overdue"}`
+  | `backup.${"volumes-uncovered" | "volumes-pending" | "volumes-shrunk"}`
   | `balancer.${"missing" | "no-targets" | "left-out" | "empty-groups" | "check-fails" | "port-unpublished"}`
   | `balancer.${"port-partly-published" | "proxy-stopped" | "port-taken" | "machine-off"}`
   | `certificates.${"expired" | "expiring" | "external-ca" | "ca-lost" | "ca-outdated" | "rotation-interrupted"}`
@@ -48,7 +49,7 @@ export type FindingCode =
   | `ssh.${"key-added" | "key-removed"}`
   | `stack.${"network-differs" | "volume-differs" | "network-name-taken" | "network-driver" | "subnet-overlap"}`
   | `stack.${"network-full" | "network-unused" | "content-differs" | "content-unknown" | "content-not-shared"}`
-  | `stack.${"volume-missing" | "port-closed" | "update-paused" | "update-gap"}`
+  | `stack.${"volume-missing" | "port-closed" | "update-paused" | "update-gap" | "backup-label"}`
   | "sudo.refused"
   | `swarm.${"external-ca" | "small-ingress"}`
   | `watcher.${"paused" | "silent" | "stalled" | "file-not-applied" | "other-file" | "no-reservations"}`;

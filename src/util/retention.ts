@@ -3,6 +3,8 @@ import { BeltError } from "./errors.ts";
 /** The periods of a rule, in milliseconds. */
 const periods: Readonly<Record<string, number>> = { h: 3_600_000, d: 86_400_000, w: 7 * 86_400_000 };
 
+const recentMs = 86_400_000;
+
 /** Weeks begin on Monday; the epoch was a Thursday. */
 const firstMonday = 4 * 86_400_000;
 
@@ -28,10 +30,12 @@ export function parseKeep(text: string): readonly KeepRule[] {
  * count, so nothing is lost while no backups are made. The newest backup is always kept. Pure.
  *
  * @param backups of one cluster.
+ * @param nowMs if given, all backups of the last 24 hours stay too: one may have been made just before a risky change.
  */
 export function superfluous<B extends { readonly at: number }>(
   backups: readonly B[],
   rules: readonly KeepRule[],
+  nowMs = Number.POSITIVE_INFINITY,
 ): readonly B[] {
   const newestFirst = backups.toSorted((left, right) => right.at - left.at);
   const kept = new Set(newestFirst.slice(0, 1));
@@ -43,5 +47,5 @@ export function superfluous<B extends { readonly at: number }>(
     }
     for (const backup of [...newest.values()].slice(0, count)) kept.add(backup);
   }
-  return newestFirst.filter((backup) => !kept.has(backup));
+  return newestFirst.filter((backup) => !kept.has(backup) && nowMs - backup.at >= recentMs);
 }

@@ -46,6 +46,7 @@ export function dataOf(spec: RawObject): readonly ServiceData[] {
 
 /** Whether belt can copy a mount's files, and put them back where the next task finds them. */
 export function hasOwnFiles({ kind, driver, options, hostPath }: SpecMount): boolean {
+  if (kind === "bind") return !hostPath?.includes("{{"); // each task would have another path under one name
   return kind !== "anonymous" && driver === "local" && (hostPath !== undefined || !options["device"]);
 }
 

@@ -9,6 +9,7 @@ import { BeltError } from "../../util/errors.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
 import { randomHex } from "../../util/random.ts";
 import { bytesText } from "../../util/text/bytes-text.ts";
+import { parseJson } from "../../util/text/json.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 
 /** How long one job may take, in milliseconds. */
@@ -18,7 +19,10 @@ const heartbeatMs = 4000;
 type Waiting = Pick<ClusterContext, "deps">;
 
 /** A script that runs as root. `$job` is a folder in memory that only root can read, and that is removed at its end. */
-export type Job = Pick<Script, "title" | "text">;
+export interface Job extends Pick<Script, "title" | "text"> {
+  /** Whether belt has seen it advance since the last call. If so, the file `$job/pulse` appears. */
+  readonly hasAdvanced?: () => boolean;
+}
 
 /**
  * Takes the script as its first line, and then heartbeats, each of which it answers with how much the job has read. Without them for two
@@ -31,7 +35,8 @@ exec 3<&0
 setsid sh "$job/script" 3<&- & group=$!
 trap '' HUP PIPE TERM
 {
-  while [ -n "$(timeout --foreground -s KILL 120 head -c 1 <&3)" ]; do
+  while beat=$(timeout --foreground -s KILL 120 head -c 1 <&3); [ -n "$beat" ]; do
+    [ "$beat" = . ] || true >"$job/pulse"
     for pid in $(pgrep -g $group); do cat /proc/$pid/io; done | awk '$1 == "rchar:" && $2 > most { most = $2 } END { print "belt.read=" most }'
   done
   kill -TERM -$group; sleep 10 >&2; kill -KILL -$group
@@ -61,7 +66,7 @@ export function startJob(
   const beat = async (): Promise<void> => {
     for (;;) {
       await deps.clock.sleep(heartbeatMs, over.signal);
-      if (stdin.writable) stdin.write(".");
+      if (stdin.writable) stdin.write(job.hasAdvanced?.() ? "+" : ".");
     }
   };
   beat().catch(() => {}); // the job has ended
@@ -99,10 +104,18 @@ export function jobFailed(
   { code, output }: Omit<ScriptResult, "fields">,
 ): BeltError {
   const lines = output.split("\n").filter((line) => line.trim() !== "");
-  const said = [...new Set([...lines.slice(0, 2), ...lines.slice(-2)])].map((line) => line.slice(0, 300)).join("; ");
+  const said = [...new Set([...lines.slice(0, 2), ...lines.slice(-2)])]
+    .map((line) => plainLine(line).slice(0, 300))
+    .join("; ");
   return new BeltError("volume.failed", `${name}: cannot ${title}: ${visibleLine(said) || `exit code ${code}`}`, {
     hint: "Correct that, then run the same command again.",
   });
+}
+
+/** With `--json`, restic wraps its errors. */
+function plainLine(line: string): string {
+  const [, message] = /^\{.*"message":("(?:\\.|[^"\\])*")/.exec(line) ?? [];
+  return message ? String(parseJson(message) ?? line).replace(/\s+/g, " ") : line;
 }
 
 /** The line of a job that writes a file into its folder. */

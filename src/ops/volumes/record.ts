@@ -42,10 +42,30 @@ const backupSchema = z.object({
   aliases: names.optional(),
 });
 
+const leftOutSchema = z.object({
+  volume: z.string(),
+  node: z.string(),
+  service: z.string().optional(),
+  /** Its description; absent if it needs no backup. */
+  what: z.string().optional(),
+});
+
+/** A mount that the last backup of all volumes found on a machine, and did not take. */
+export type LeftOut = Readonly<z.infer<typeof leftOutSchema>>;
+
+/** The longest that a list in the record may be. */
+export const mostRecorded = 1000;
+
 const schema = z.looseObject({
   moves: z.array(moveSchema).readonly().default([]),
   /** The newest backup of each volume from each machine, the newest first. */
   backups: z.array(backupSchema).readonly().default([]),
+  leftOut: z.array(leftOutSchema).readonly().optional(),
+  /** The newest backups that have collapsed, with both sizes in bytes. */
+  shrunk: z
+    .array(z.object({ volume: z.string(), node: z.string(), from: z.number(), to: z.number() }))
+    .readonly()
+    .optional(),
   /** When the last backup of all volumes that had no failure began. */
   backedUpAt: z.string().optional(),
 });

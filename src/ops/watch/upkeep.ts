@@ -281,7 +281,10 @@ async function dueBackup(context: ClusterContext, place: BackupPlace, outer: Abo
       );
     const readers = recipients.length > 0 ? { recipients } : { passphrase: new Secret(passphrase) };
     await takeBackup(own, { place, readers, acceptPause: true }, signal);
-    const old = keep === undefined ? [] : superfluous(await backupsIn(place, spec.name, signal), parseKeep(keep));
+    const old =
+      keep === undefined
+        ? []
+        : superfluous(await backupsIn(place, spec.name, signal), parseKeep(keep), deps.clock.now());
     for (const { name } of old) await place.remove(name, signal);
   };
   return { what: `back up to ${place.name}`, run };

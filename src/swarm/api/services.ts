@@ -113,6 +113,7 @@ const serviceSchema = z
       ...((Labels["belt.backup"] ?? TaskTemplate?.ContainerSpec?.Labels["belt.backup"]) === "off" && {
         isBackupOff: true,
       }),
+      ...((Labels["belt.backup.dump"] ?? TaskTemplate?.ContainerSpec?.Labels["belt.backup.dump"]) && { hasDump: true }),
       moveLabel: Labels[moveLabel] ?? TaskTemplate?.ContainerSpec?.Labels[moveLabel],
     }),
   );

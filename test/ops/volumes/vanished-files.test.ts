@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { expect, it } from "vitest";
 import { scriptSource } from "../../../src/core/hosts/steps/script.ts";
-import { filesScript } from "../../../src/ops/volumes/backup/take.ts";
+import { filesScript } from "../../../src/ops/volumes/backup/draft.ts";
 import { temporaryFolder } from "../../support/temporary.ts";
 
 const gone = "error: lstat _data/a: no such file or directory";

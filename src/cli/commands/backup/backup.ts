@@ -185,7 +185,7 @@ async function prove(context: CliContext, backup: Backup): ReturnType<Backups["p
 export const backupPrune: CliCommand = {
   usage: "[place]",
   details:
-    "Keeps the newest backup of each hour (h), day (d) or week (w), for as many of them as you say, and always the newest of all. Hours, days and weeks without a backup do not count.",
+    "Keeps the newest backup of each hour (h), day (d) or week (w), for as many of them as you say, and always the newest of all. Hours, days and weeks without a backup do not count. Without --keep, all backups of the last 24 hours stay too.",
   options: [dryRun, { flags: "--keep <rules>", summary: "Such as 7d,4w (default: backup.keep in the cluster file)" }],
   examples: [["belt backup prune --keep 7d,4w", "One a day for seven days, and one a week for four weeks"]],
   json: "document",
@@ -194,7 +194,8 @@ export const backupPrune: CliCommand = {
     const found = await find(context, call.args[0]);
     const rules = parseKeep(call.text("--keep") ?? found.keep ?? "");
     const clusters = Map.groupBy(found.backups, ({ cluster }) => cluster);
-    const going = [...clusters.values()].flatMap((backups) => superfluous(backups, rules));
+    const nowMs = call.text("--keep") === undefined ? context.io.clock.now() : undefined;
+    const going = [...clusters.values()].flatMap((backups) => superfluous(backups, rules, nowMs));
     const text = `Remove ${count(going.length, "backup")} of ${found.backups.length}?`;
     if (!context.globals.json) printText(context, going.map(({ name }) => `${name}\n`).join(""));
     else if (context.globals.dryRun) for (const { name } of going) say(context, name);

@@ -11,8 +11,8 @@ import { perform } from "../../perform.ts";
 export const volumeBackup: CliCommand = {
   usage: "[volume...]",
   details:
-    "Backs up all named volumes, or these, with restic to the store in backup.volumes of the cluster file, and then applies its retention. A service's labels say how its data becomes consistent: belt.backup=stop, or belt.backup.dump=COMMAND. Without one, its files are copied while it runs.\n\nThe key is one of the cluster's: without a backup of the cluster, or the output of belt volume key, nobody can read these backups once the cluster's folder is gone.",
-  options: [dryRun],
+    "Backs up named volumes, dumps, and bind mounts that are on a data disk or whose service has the label belt.backup, and names all other data. A bind mount is called SERVICE:/TARGET, and a dump without a mount SERVICE:dump.\n\nbelt copies them with restic to the store in backup.volumes of the cluster file, and then applies its retention. A service's labels say how its data becomes consistent: belt.backup=stop, or belt.backup.dump=COMMAND. Without one, its files are copied while it runs.\n\nThe key is one of the cluster's: without a backup of the cluster, or the output of belt volume key, nobody can read these backups once the cluster's folder is gone.",
+  options: [dryRun, { flags: "--accept-size", summary: "Accept backups that have shrunk, so that retention goes on" }],
   examples: [
     ["belt volume backup", "All volumes"],
     ["belt volume backup shop_db --dry-run", "How this one would be backed up"],
@@ -20,8 +20,9 @@ export const volumeBackup: CliCommand = {
   json: "lines",
   run: (call, context) =>
     perform(context, async ({ volumes }) => {
+      const options = { acceptSize: call.flag("--accept-size") };
       if (context.globals.dryRun) {
-        const plan = await volumes.planBackup(call.args, context.signal);
+        const plan = await volumes.planBackup(call.args, context.signal, options);
         for (const line of [
           ...plan.volumes.map((one) => `${one.volume} on ${one.node}: ${one.method}`),
           ...(plan.expired ?? []).map((one) => `Delete the backup ${one.id} of ${one.volume}, from ${one.at}`),
@@ -30,8 +31,9 @@ export const volumeBackup: CliCommand = {
           say(context, line);
         wouldDo(context, `back up ${count(plan.volumes.length, "volume")} to ${plan.store}`);
       }
-      const outcome = await volumes.backUp(call.args, context.signal);
-      const done = `Backed up ${count(outcome.backups.length, "volume")} to ${outcome.store}`;
+      const outcome = await volumes.backUp(call.args, context.signal, options);
+      const but = outcome.warnings?.length ? `, with ${count(outcome.warnings.length, "warning")}` : "";
+      const done = `Backed up ${count(outcome.backups.length, "volume")} to ${outcome.store}${but}`;
       return { outcome, done, unchanged: "There is no volume to back up", next: "belt volume verify" };
     }),
 };
@@ -46,18 +48,19 @@ export const volumeBackups: CliCommand = {
   run: async ({ args }, context) => {
     await using cluster = await openCluster(context, notesTo(context));
     const backups = (await cluster.volumes.backups(context.signal)).filter(
-      ({ volume }) => args.length === 0 || args.includes(volume),
+      ({ volume, aliases = [] }) => args.length === 0 || [volume, ...aliases].some((name) => args.includes(name)),
     );
     if (context.globals.json) return printJson(context, { cluster: cluster.name, backups });
     if (backups.length === 0) return say(context, `There is no backup of ${args.join(", ") || "a volume"}.`);
-    const rows = backups.map(({ id, volume, node, cluster: of, at, method, bytes }) => {
+    const rows = backups.map(({ id, volume, node, cluster: of, at, method, bytes, storedBytes, shrunkFrom }) => {
+      const size = storedBytes === undefined && method === "dump" ? "unknown" : bytesText(storedBytes ?? bytes);
       return [
         id,
         volume,
         of === cluster.name ? node : `${node} of ${of}`,
         `${at.slice(0, 19)}Z`,
         method,
-        bytesText(bytes),
+        shrunkFrom === undefined ? size : `${size} (shrunk from ${bytesText(shrunkFrom)})`,
       ];
     });
     printTable(context, ["BACKUP", "VOLUME", "NODE", "MADE", "METHOD", "SIZE"], rows);

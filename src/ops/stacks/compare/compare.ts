@@ -8,6 +8,7 @@ import { isExpected, misfitsOf } from "../fit.ts";
 import type { StackPlan } from "../plan.ts";
 import type { Sample } from "../sample.ts";
 import type { StackFiles, StackOptions } from "../types.ts";
+import { idleBackupLabels } from "./backup-labels.ts";
 import { dataLeftBehind } from "./data-guard.ts";
 import type { Disks } from "./disks.ts";
 import { errorOf, ofExisting } from "./finding.ts";
@@ -66,6 +67,7 @@ export async function compareStack(
     ...[compareNetworks(plan), compareStored(plan), volumes],
     ...[left, secondWriters(plan, subjects), disturbedWork(plan, subjects, before), ports, placement, disks.unknown()],
     subjects.flatMap(updateGap),
+    subjects.flatMap((subject) => idleBackupLabels(context.spec, subject)),
   ].flat();
   // Services that share a volume find the same.
   const findings = [...new Map(all.map((one) => [one.message, one])).values()];

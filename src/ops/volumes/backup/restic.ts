@@ -11,6 +11,7 @@ import { inspecting, isReadOnly } from "../../../util/read-only.ts";
 import { parseJson } from "../../../util/text/json.ts";
 import { type Job, runJob, withBridge } from "../job.ts";
 import type { VolumeHost } from "../volume-host.ts";
+import { boundedRestic, stalled } from "./stall.ts";
 import type { Store } from "./store.ts";
 
 const methods = ["idle", "stop", "dump", "live"] as const;
@@ -31,6 +32,8 @@ export interface VolumeBackup {
   readonly bytes: number;
   /** The size of the dump or of the files, before restic compresses them. Older backups lack it. */
   readonly storedBytes?: number | undefined;
+  /** Set if it has collapsed from this size, in bytes, and nobody has accepted that. */
+  readonly shrunkFrom?: number | undefined;
   /** For a dump or a bind mount: the service, and where it mounts the data. */
   readonly service?: string | undefined;
   readonly target?: string | undefined;
@@ -66,6 +69,7 @@ const tagsSchema = z.object({
   method: z.enum(methods),
   bytes: z.coerce.number(),
   storedBytes: z.coerce.number().optional(),
+  shrunkFrom: z.coerce.number().optional(),
   service: z.string().optional(),
   target: escaped.optional(),
   hostPath: escaped.optional(),
@@ -117,30 +121,41 @@ export class Restic {
     [this.#context, this.#store, this.host] = [context, store, host];
   }
 
-  /** Runs a job in which `restic` is called once. With `$limit`, that has so many seconds. */
+  /** Runs a job in which `restic` is called once. It fails if that stalls: see {@link boundedRestic}. */
   async run({ title, text }: Job, signal: AbortSignal): Promise<Fields> {
     const { connection } = this.host.session;
     const { setup, folder } = this.#store;
+    let [served, told] = [0, 0];
+    const hasAdvanced = (): boolean => {
+      const before = told;
+      told = served;
+      return served > before;
+    };
     const run = async (bridge: string, inner: AbortSignal): Promise<Fields> => {
       // The cache holds only what is encrypted.
       const whole = `${proxyExports(this.#context.spec.engine)}
 option=${bridge && quoteArgument(`rclone.program=${bridge}`)}
 ${setup.reveal()}
 export RESTIC_CACHE_DIR=/var/cache/beltkit-restic
-restic() {
-  timeout --foreground -k 5 \${limit:-0} restic \${option:+-o "$option"} "$@"
-  set -- $?
-  [ $1 != 124 ] || echo "no answer within $limit s" >&2
-  return $1
-}
+${boundedRestic}
 ${text}`;
-      return (await runJob(this.#context, connection, { title, text: whole }, inner)).fields;
+      return (await runJob(this.#context, connection, { title, text: whole, hasAdvanced }, inner)).fields;
     };
     try {
       if (folder === undefined) return await run("", signal);
       const { serveFolder } = await import("./folder-server.ts");
-      return await withBridge(connection, (stream, inner) => serveFolder(folder, stream, inner), run, signal);
+      return await withBridge(
+        connection,
+        (stream, inner) => serveFolder(folder, stream, inner, () => served++),
+        run,
+        signal,
+      );
     } catch (cause) {
+      if (isStall(cause))
+        throw new BeltError("volume.failed", cause.message.replace(/(no progress for \d+ s).*/, "$1"), {
+          hint: `Check that ${this.#store.name} answers, then run the same command again.`,
+          cause,
+        });
       if (isBeltError(cause) && cause.message.includes("unsupported repository version"))
         throw new BeltError("volume.failed", `${this.host.name}: ${tooOld} in ${this.#store.name}`, {
           hint: `Install a current restic on ${this.host.name} as /usr/local/bin/restic, then run the same command again.`,
@@ -205,7 +220,7 @@ say damaged yes`;
     await this.host.install("restic", signal);
     const title = `list the backups in ${this.#store.name}`;
     // Without their statistics, twice as many fit into what a command may print. No heartbeat can break a short line.
-    const text = `limit=120; restic snapshots --no-lock ${isReadOnly() ? "--no-cache " : ""}--json --tag ${wholeTag} --tag ${draftTag} >"$job/list" &&
+    const text = `restic snapshots --no-lock ${isReadOnly() ? "--no-cache " : ""}--json --tag ${wholeTag} --tag ${draftTag} >"$job/list" &&
   sed 's/,"summary":{[^}]*}//g' "$job/list" | base64 -w 4000 | while read -r part; do say list "$part"; done`;
     const fields = await inspecting(() => this.run({ title, text }, signal)).catch((error: unknown) => {
       if (!isAbsent(error)) throw error;
@@ -220,6 +235,11 @@ say damaged yes`;
       );
     return listingOf(data, this.#store.name);
   }
+}
+
+/** Whether restic was ended because it made no progress. */
+export function isStall(error: unknown): error is BeltError {
+  return isBeltError(error, "volume.failed") && error.message.includes(stalled);
 }
 
 const tooOld = "its restic is too old for the format of the repository";

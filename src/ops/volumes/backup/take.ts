@@ -1,28 +1,33 @@
 import { type ClusterContext, emit } from "../../../core/context.ts";
-import { field } from "../../../core/hosts/steps/script.ts";
 import { conclude } from "../../../core/run/outcome.ts";
 import { RunResults } from "../../../core/run/results.ts";
 import type { Held } from "../../../core/run/under-lock.ts";
 import type { Outcome } from "../../../state/result.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
-import { haltOf, refuseHalted, resumedSpec } from "../../../swarm/tasks/data-spec.ts";
-import { holdingSpec } from "../../../swarm/tasks/temporary-spec.ts";
+import { haltOf } from "../../../swarm/tasks/data-spec.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
-import { quoteArgument, quoteCommand } from "../../../util/process/shell.ts";
-import { parseKeep, superfluous } from "../../../util/retention.ts";
+import { findingLine } from "../../../util/finding.ts";
+import { quoteCommand } from "../../../util/process/shell.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
-import { releaseReturned } from "../../drain/held-services.ts";
-import { backupCommand, updateVolumeRecord } from "../record.ts";
-import { ServiceGroup, usualStartMs } from "../services.ts";
+import { backupCommand, mostRecorded, updateVolumeRecord, type VolumeRecord } from "../record.ts";
 import { hostOf, refuseMoving, type Survey, survey } from "../survey.ts";
 import type { VolumeHost } from "../volume-host.ts";
-import { draftFlags, draftTag, Restic, type VolumeBackup, wholeTag } from "./restic.ts";
-import { type Method, methodsOf, type Unit, unitsIn } from "./select.ts";
+import { coverageFindings } from "./coverage.ts";
+import { type Drafting, writeDraft } from "./draft.ts";
+import { collapseOf, expiredOf, seriesIn } from "./history.ts";
+import { resumeAbandoned, whileStopped, whileUnused } from "./pause.ts";
+import { draftTag, isStall, Restic, type VolumeBackup, wholeTag } from "./restic.ts";
+import { methodsOf, mountedAs, select, type Unit } from "./select.ts";
 import { storeOf } from "./store.ts";
 
 /** After so long, no command is at work on a draft any more, in milliseconds. */
 const abandonedMs = 2 * 86_400_000;
-const mostRecorded = 1000;
+
+/** How volumes are backed up. */
+export interface VolumeBackupOptions {
+  /** Accepts backups that have collapsed in size, so that retention goes on. */
+  readonly acceptSize?: boolean | undefined;
+}
 
 /** What a backup of volumes would do. */
 export interface VolumeBackupPlan {
@@ -37,6 +42,8 @@ export interface VolumeBackupPlan {
 export interface VolumeBackupOutcome extends Outcome {
   readonly store: string;
   readonly backups: readonly VolumeBackup[];
+  /** Data without a backup, backups that have collapsed in size, and doubts about dump commands. */
+  readonly warnings?: readonly string[];
 }
 
 /** What {@link backUpVolumes} would do. Throws the first thing that it would refuse. */
@@ -44,10 +51,11 @@ export async function planBackup(
   context: ClusterContext,
   names: readonly string[],
   signal: AbortSignal,
+  { acceptSize }: VolumeBackupOptions = {},
 ): Promise<VolumeBackupPlan> {
   const store = await storeOf(context);
   const seen = await survey(context, signal);
-  const { units, omitted } = unitsIn(seen, names);
+  const { units, leftOut } = await select(context.spec, seen, names, signal);
   let reader: VolumeHost | undefined;
   for (const { host } of units) if (!(await host.lacks("restic", signal))) reader = host;
   const all = units.flatMap((unit) => methodsOf(seen, unit).methods.map((one) => ({ ...one, node: unit.host.name })));
@@ -56,17 +64,18 @@ export async function planBackup(
     keep && reader && (await new Restic(context, store, reader).list(signal).catch(() => signal.throwIfAborted()));
   const own = listing ? listing.backups.filter(({ cluster }) => cluster === context.spec.name) : [];
   const at = new Date(context.deps.clock.now()).toISOString();
-  const coming = units.flatMap(({ host, volumes }) =>
-    volumes.map((volume) => ({ id: "", volume, machineId: host.session.machine.id, at })),
+  const coming = units.flatMap(({ host, sources }) =>
+    sources.map((source) => ({ ...source, id: "", node: host.name, machineId: host.session.machine.id, at })),
   );
-  const expired = new Set(expiredOf([...coming, ...own], keep).map(({ id }) => id));
+  const shrunk = seen.record.shrunk?.filter((one) => !(acceptSize && isAmong(units, one))) ?? [];
+  const expired = new Set(shrunk.length > 0 ? [] : expiredOf([...coming, ...own], keep, at));
   return {
     store: store.name,
     expired: own.filter(({ id }) => expired.has(id)),
     volumes: all.map(({ volume, node, method }) => ({ volume, node, method })),
     warnings: [
       ...all.flatMap(({ warning }) => warning ?? []),
-      ...omitted.map(omittedText),
+      ...gapsIn(context, seen, names, { backups: [...coming, ...seen.record.backups], leftOut, shrunk }),
       ...(keep && !listing ? [`the backups that keep: ${keep} would delete could not be listed`] : []),
       ...seen.silent.map(({ why }) => why),
     ],
@@ -75,9 +84,11 @@ export async function planBackup(
 
 /** Backs up the named volumes, or all. One that fails holds up no other. The lock is given up while no service is stopped. */
 export async function backUpVolumes(
-  { context, aside, signal }: Held,
+  held: Held,
   names: readonly string[],
+  { acceptSize }: VolumeBackupOptions = {},
 ): Promise<VolumeBackupOutcome> {
+  const { context, aside, signal } = held;
   const results = new RunResults(context);
   const at = new Date(context.deps.clock.now()).toISOString();
   const attempt = async (machine: string, work: () => Promise<unknown>): Promise<void> => {
@@ -89,13 +100,12 @@ export async function backUpVolumes(
     }
   };
   let seen = await survey(context, signal);
-  const halted = haltedIn(seen);
+  const halted = seen.services.filter(({ service }) => service.goal.haltedBy === backupCommand);
   for (const { name, spec } of halted)
-    await attempt(machineOfHost(seen, haltOf(spec)?.node ?? ""), () => resume(context, seen, [name], signal));
+    await attempt(machineOfHost(seen, haltOf(spec)?.node ?? ""), () => resumeAbandoned(held, seen.managers, name));
   if (halted.length > 0) seen = await survey(context, signal);
   const store = await storeOf(context);
-  const { units, omitted } = unitsIn(seen, names);
-  for (const what of omitted) emit(context, { event: "note", message: omittedText(what) });
+  const { units, leftOut } = await select(context.spec, seen, names, signal);
   for (const { name } of names.length === 0 ? seen.silent : []) await attempt(name, async () => hostOf(seen, name));
   for (const { from, volumes } of names.length === 0 ? seen.record.moves : [])
     await attempt(from, async () => refuseMoving(seen, volumes));
@@ -103,220 +113,200 @@ export async function backUpVolumes(
   const writers = [...new Set(units.map((unit) => unit.host))].map((host) => new Restic(context, store, host));
   for (const restic of writers)
     await attempt(restic.host.name, () => aside(restic.prepare(writers, signal)).then(() => restics.push(restic)));
+  const warnings: string[] = [];
+  const warn = (message: string): void => void warnings.push(message);
+  const ownOf = (all: readonly VolumeBackup[]) => all.filter(({ cluster }) => cluster === context.spec.name);
+  let earlier: readonly VolumeBackup[] | undefined;
   let readsAll = false;
-  for (const restic of restics.slice(0, 1))
-    await attempt(restic.host.name, async () => {
-      readsAll = await aside(restic.isDamaged(signal));
-      if (!readsAll) return;
-      emit(context, {
-        event: "note",
-        message: `${store.name} is damaged, so its index is rebuilt, and all files are read again`,
-      });
-      await aside(restic.repairIndex(signal));
-    });
-  const worked: Restic[] = [];
+  const written = new Map<VolumeBackup, Restic>();
   for (const restic of restics)
-    for (const unit of units.filter(({ host }) => host === restic.host))
-      await attempt(unit.host.name, () =>
-        backUp({ context, aside, signal, restic, at, readsAll }, seen, unit).then(() => worked.push(restic)),
-      );
+    await attempt(restic.host.name, async () => {
+      // After a stall, the machine's other volumes would each wait as long.
+      const unlessStalled = (work: Promise<unknown>) =>
+        work.catch((error: unknown) =>
+          isStall(error) ? Promise.reject(error) : attempt(restic.host.name, () => work),
+        );
+      const mend = async (): Promise<void> => {
+        readsAll = await aside(restic.isDamaged(signal));
+        if (!readsAll) return;
+        const message = `${store.name} is damaged, so its index is rebuilt, and all files are read again`;
+        emit(context, { event: "note", message });
+        await aside(restic.repairIndex(signal));
+      };
+      if (!earlier) await unlessStalled(mend());
+      earlier ??= acceptSize ? [] : ownOf((await aside(restic.list(signal))).backups);
+      const taking = { ...held, restic, at, readsAll, warn, earlier };
+      for (const unit of units.filter(({ host }) => host === restic.host))
+        await unlessStalled(backUp(taking, seen, unit, (draft) => written.set(draft, restic)));
+    });
   let backups: readonly VolumeBackup[] = [];
-  const last = worked.at(-1);
+  let { record } = seen;
+  const save = (change: Partial<VolumeRecord>): Promise<void> => {
+    record = { ...record, ...change };
+    return updateVolumeRecord(seen.managers, () => change, signal);
+  };
+  // A collapse no longer holds up retention once its data is gone, or wants no backup.
+  const isCurrent = (one: Pick<VolumeBackup, "node" | "volume">): boolean =>
+    isAmong(units, one) ||
+    ((names.length > 0 || seen.silent.some(({ name }) => name === one.node)) &&
+      (seen.record.shrunk ?? []).some((other) => isSame(one, other)));
+  const last = [...written.values()].at(-1);
   if (last)
     await attempt(last.host.name, async () => {
       const all = await aside(last.list(signal));
-      const own = all.backups.filter(({ cluster }) => cluster === context.spec.name);
+      const own = ownOf(all.backups);
       backups = own.filter((one) => one.at === at);
       if (all.newer) throw all.newer;
       const newest = seriesIn(own).flatMap((series) => series.slice(0, 1));
+      const shrunk = newest.flatMap((one) => {
+        const { volume, node, shrunkFrom: from, storedBytes: to = 0 } = one;
+        const isOpen = from !== undefined && isCurrent(one) && newest.find((other) => isSame(one, other)) === one;
+        return isOpen ? { volume, node, from, to } : [];
+      });
       const recorded = newest
         .slice(0, mostRecorded)
-        .map(({ volume, node, machineId, id, at }) => ({ volume, node, machineId, id, at }));
-      await updateVolumeRecord(seen.managers, () => ({ backups: recorded }), signal);
+        .map(({ volume, node, machineId, id, at, aliases }) => ({ volume, node, machineId, id, at, aliases }));
+      await save({ backups: recorded, shrunk });
+      // restic's tag ends with 0 even if it could not write.
+      const lost = [...written.keys()].find((draft) => !backups.some((one) => isSame(one, draft)));
+      if (lost) throw new BeltError("volume.failed", `${store.name} does not list the new backup of ${lost.volume}`);
       if (readsAll && (await aside(last.isDamaged(signal))))
         throw new BeltError("volume.failed", `${store.name} has lost data of earlier backups, so none was removed`, {
           hint: "Test the new backups: belt volume verify. Then find the damaged ones with restic check, and remove them with restic forget.",
         });
-      await aside(forgetOld({ context, aside, signal, restic: last, at }, { own, drafts: all.drafts }));
+      await aside(
+        forgetOld({ context, signal, restic: last, at }, { own: shrunk.length > 0 ? [] : own, drafts: all.drafts }),
+      );
     });
-  if (names.length === 0 && results.failures.length === 0)
-    await updateVolumeRecord(seen.managers, () => ({ backedUpAt: at }), signal);
-  for (const { volume, node, id, method, bytes } of backups)
+  if (names.length === 0) {
+    const bare = units.length === 0 && leftOut.find(({ what }) => what);
+    const hint =
+      "Give the services with data a label belt.backup or belt.backup.dump; belt.backup=off if they need no backup.";
+    if (bare)
+      results.report(
+        bare.node,
+        "volumes",
+        new BeltError("volume.failed", `nothing was backed up, although ${bare.what} has data`, { hint }),
+      );
+    await save({
+      leftOut: leftOut.slice(0, mostRecorded),
+      shrunk: record.shrunk?.filter(isCurrent),
+      ...(results.failures.length === 0 && { backedUpAt: at }),
+    });
+  }
+  for (const { volume, node, id, method, bytes, storedBytes = bytes } of backups)
     emit(context, {
       event: "note",
       machine: node,
-      message: `backed up ${volume} (${bytesText(bytes)}, ${method}) as ${id}`,
+      message: `backed up ${volume} (${bytesText(storedBytes)}, ${method}) as ${id}`,
     });
+  warnings.push(...gapsIn(context, seen, names, record));
+  for (const message of warnings) emit(context, { event: "note", message });
   results.changed = backups.length > 0;
-  const machines = [...new Set(worked.map(({ host }) => host.session.machine))];
-  return { ...conclude(context, results, machines, [backupCommand, ...names].join(" ")), store: store.name, backups };
+  const machines = [...new Set([...written.values()].map(({ host }) => host.session.machine))];
+  const again = quoteCommand([...backupCommand.split(" "), ...(acceptSize ? ["--accept-size"] : []), ...names]);
+  return { ...conclude(context, results, machines, again), store: store.name, backups, warnings };
 }
 
-function omittedText(what: string): string {
-  return `the ${what} is not backed up: only named volumes on a machine's own disks are`;
+type Located = Pick<VolumeBackup, "node" | "volume">;
+
+function isSame(one: Located, other: Located): boolean {
+  return one.volume === other.volume && one.node === other.node;
 }
 
-interface Taking extends Pick<Held, "aside" | "context" | "signal"> {
-  readonly restic: Restic;
-  readonly at: string;
-  /** Whether files are read even if an earlier backup has them. */
-  readonly readsAll?: boolean;
+function isAmong(units: readonly Unit[], { node, volume }: Located): boolean {
+  return units.some(({ host, sources }) => host.name === node && sources.some((one) => one.volume === volume));
 }
 
-async function backUp(taking: Taking, first: Survey, { host, volumes }: Unit): Promise<void> {
-  const { context, aside, signal, restic } = taking;
-  const work = `Back up ${volumes.join(", ")} on ${host.name}`;
+/** What `status` says with this record. A run of named volumes is not about the others. */
+function gapsIn(
+  { spec }: ClusterContext,
+  { services, managers }: Survey,
+  names: readonly string[],
+  record: Pick<VolumeRecord, "backups" | "leftOut" | "shrunk">,
+): readonly string[] {
+  const placed = services.map((one) => ({
+    ...one,
+    machines: managers.observed.nodes
+      .filter(({ id }) => one.tasks.some(({ nodeId }) => nodeId === id))
+      .map(machineNameOf),
+  }));
+  return coverageFindings(spec, placed, record)
+    .filter(({ code }) => names.length === 0 || code === "backup.volumes-shrunk")
+    .map((found) => findingLine(found));
+}
+
+interface Taking extends Drafting, Held {
+  /** The backups that new ones are compared with, the newest first. */
+  readonly earlier: readonly VolumeBackup[];
+}
+
+async function backUp(taking: Taking, seen: Survey, unit: Unit, onWhole: (draft: VolumeBackup) => void): Promise<void> {
+  const { context, aside, signal, restic, earlier } = taking;
+  const { host, sources } = unit;
+  const work = `Back up ${sources.map(({ volume }) => volume).join(", ")} on ${host.name}`;
   emit(context, { event: "work-started", work });
-  const { methods } = methodsOf(first, { host: await host.read(signal), volumes });
-  for (const message of methods.flatMap(({ warning }) => warning ?? [])) emit(context, { event: "note", message });
-  const drafts = new Map<string, string>();
-  const sizes = new Map<string, number>();
-  const write = async (method: Method, isLive: boolean): Promise<void> => {
-    const bytes = sizes.get(method.volume) ?? (await host.measure([method.volume], signal)).bytes;
-    sizes.set(method.volume, bytes);
-    drafts.set(
-      method.volume,
-      await writeDraft(drafts.has(method.volume) ? { ...taking, readsAll: false } : taking, {
-        ...method,
-        bytes,
-        isLive,
-      }),
-    );
+  await host.read(signal);
+  const { methods } = methodsOf(seen, unit);
+  const drafts = new Map<string, VolumeBackup>();
+  const write = async (some: typeof methods): Promise<void> => {
+    for (const one of some) drafts.set(one.volume, await writeDraft(taking, one, drafts.get(one.volume)));
   };
   // For a service that stops, this first pass stores nearly all, so that the second has little to read.
-  for (const method of methods) await aside(write(method, method.method !== "idle"));
+  for (const one of methods)
+    await aside(
+      one.method === "idle"
+        ? whileUnused({ host, volumes: mountedAs(host, one) }, () => write([one]), signal)
+        : write([one]),
+    );
   const stopped = methods.filter(({ method }) => method === "stop");
   if (stopped.length > 0) {
-    const seen = await survey(context, signal); // other commands may have run meanwhile
-    const { stops } = methodsOf(seen, { host: await host.read(signal), volumes });
-    for (const { spec } of stops) refuseHalted(spec);
-    const names = stops.map(({ name }) => name);
-    emit(context, { event: "note", message: `stopping ${names.join(", ")} for the backup` });
-    try {
-      const halt = { volumes: stopped.map(({ volume }) => volume), command: backupCommand };
-      await new ServiceGroup(context, seen.managers, names).halt(host, halt, signal);
-      for (const method of stopped) await write(method, false);
-    } finally {
-      await resume(context, seen, names, signal.aborted ? new AbortController().signal : signal);
-    }
+    const volumes = stopped.flatMap((one) => mountedAs(host, one));
+    await whileStopped(taking, { host, volumes, stopsIn: (now) => methodsOf(now, unit).stops }, () => write(stopped));
   }
-  const text = `limit=120; restic tag --quiet --remove ${draftTag} --add ${wholeTag} ${[...drafts.values()].join(" ")}`;
-  await restic.run({ title: "mark the backup as whole", text }, signal);
+  for (const draft of drafts.values()) {
+    const namesakes = earlier.filter(({ volume }) => volume === draft.volume);
+    // On a new machine, data continues that of the former one, unless that is still in use there.
+    const isTwin = ({ node }: VolumeBackup): boolean =>
+      seen.hosts.some(
+        (other) =>
+          other !== host && other.name === node && other.usersOf(mountedAs(other, draft)).some((one) => one.isRunning),
+      );
+    const previous =
+      namesakes.find(({ machineId }) => machineId === draft.machineId) ?? namesakes.find((one) => !isTwin(one));
+    const sizes = Object.entries({ storedBytes: draft.storedBytes, shrunkFrom: collapseOf(draft, previous) });
+    const tags = [wholeTag, ...sizes.flatMap(([key, value]) => (value === undefined ? [] : `${key}=${value}`))];
+    const text = `restic tag --quiet --remove ${draftTag} --add ${tags.join(" --add ")} ${draft.id}`;
+    await aside(restic.run({ title: "mark the backup as whole", text }, signal));
+    onWhole(draft);
+  }
   emit(context, { event: "work-finished", work, effect: "changed" });
 }
 
-/** Resolves with the snapshot's id. */
-async function writeDraft(
-  { context, restic, at, signal, readsAll }: Taking,
-  { volume, method, dump, bytes, isLive }: Method & { readonly bytes: number; readonly isLive: boolean },
-): Promise<string> {
-  const { host } = restic;
-  const flags = draftFlags({
-    volume,
-    method,
-    bytes,
-    at,
-    cluster: context.spec.name,
-    node: host.name,
-    machineId: host.session.machine.id,
-  });
-  const backup = `restic backup ${readsAll ? "--force" : ""} ${flags}`;
-  // Without pipefail, a dump that is piped through gzip would always succeed.
-  const command = `if (set -o pipefail) 2>/dev/null; then set -o pipefail; fi\n${dump?.command}`;
-  const ofDump = `{ ${quoteCommand(["docker", "exec", dump?.container ?? "", "sh", "-c", command])} 2>"$job/errors"; echo $? >"$job/code"; } |
-  ${backup} --quiet --json --stdin --stdin-filename dump >"$job/out" 2>"$job/restic"
-code=$?
-case $(cat "$job/code") in 0|141) ;; *) echo "the dump command exited with code $(cat "$job/code")"; tail -n 2 "$job/errors"; code=1 ;; esac
-[ $code$(cat "$job/code") = 00 ] || { grep -v '^{' "$job/restic" | tail -n 1; exit 1; }
-! grep -q '"total_bytes_processed":0,' "$job/out" || { echo "the dump command printed nothing"; exit 1; }
-id=$(grep -o '"snapshot_id":"[0-9a-f]*' "$job/out") && say id "\${id##*\\"}"`;
-  const text = dump ? ofDump : filesScript(backup, host.pathOf(volume), isLive);
-  const id = field(await restic.run({ title: `back up ${volume}`, text }, signal), "id");
-  if (/^[0-9a-f]{8,}$/.test(id)) return id;
-  throw new BeltError("volume.failed", `${host.name}: restic has made no snapshot of ${volume}`);
-}
-
-/**
- * Runs the command `backup` on a folder, and reports the snapshot's `id`. restic ends with 3 if a file could not be read, also if that has
- * only vanished. Only its plain text tells which: from 0.16.3 to 0.17.0, its JSON leaves out the cause.
- */
-export function filesScript(backup: string, folder: string, isLive: boolean): string {
-  // The cause ends the line, so that no file's name can pass for it.
-  const vanished = "^error: .*: no such file or directory$";
-  const harmless =
-    "^Warning: (at least one source file could not be read|failed to read all source data during backup)$|^can not obtain extended attribute .*:$";
-  const forgive = `if [ $code = 3 ] && grep -q '${vanished}' "$job/errors"; then
-  sed -i -E '/^error: .*tree [0-9a-f]+ could not be loaded/b; /${vanished}|${harmless}/d' "$job/errors" && [ ! -s "$job/errors" ] && code=0
-fi`;
-  return `folder=$(readlink -e ${quoteArgument(folder)}) && cd "$folder/.." && sync -f "$folder" || { echo "its folder is missing"; exit 1; }
-inode=$(stat -c %i "$folder")
-${backup} -- "\${folder##*/}" >"$job/out" 2>"$job/errors"
-code=$?
-${isLive ? forgive : ""}
-[ $code = 0 ] || { tail -n 4 "$job/errors"; exit 1; }
-[ "$inode" = "$(stat -c %i "$folder")" ] || { echo "it was moved or replaced meanwhile"; exit 1; }
-say id "$(sed -n 's/^snapshot \\([0-9a-f]*\\) saved$/\\1/p' "$job/out")"`;
-}
-
-/** The services that a backup has stopped. */
-function haltedIn({ services }: Survey): Survey["services"] {
-  return services.filter(({ service }) => service.goal.haltedBy === backupCommand);
-}
-
-/** Starts services again that a backup has stopped, on the node with their data. */
-export async function resume(
-  context: ClusterContext,
-  seen: Pick<Survey, "managers">,
-  names: readonly string[],
-  signal: AbortSignal,
-): Promise<void> {
-  const { managers } = seen;
-  const group = new ServiceGroup(context, managers, names);
-  await group.change((spec) => {
-    const node = haltOf(spec)?.node;
-    if (!node) return spec;
-    const machine = machineOfHost(seen, node);
-    const named = machine !== node && { machines: [machine] };
-    return holdingSpec(resumedSpec(spec), { homes: [node], ...named, constraints: [`node.hostname==${node}`] });
-  }, signal);
-  const verdict = await group.judge(names, usualStartMs, signal);
-  if (typeof verdict === "string")
-    throw new BeltError("volume.failed", `after its backup, ${verdict}`, {
-      hint: `See its tasks: belt ps ${names.join(" ")}`,
-    });
-  await releaseReturned(context, managers, signal);
-}
-
 /** The name of the machine with this host name; the host name itself if its node is gone. */
-function machineOfHost({ managers }: Pick<Survey, "managers">, hostname: string): string {
+function machineOfHost({ managers }: Survey, hostname: string): string {
   return machineNameOf(managers.observed.nodes.find((node) => node.hostname === hostname) ?? { hostname });
 }
 
-/** By machine, so that the backups of an empty volume on a successor never push out those of the machine that was lost. */
-function seriesIn<T extends Dated>(backups: readonly T[]): readonly (readonly T[])[] {
-  return [...Map.groupBy(backups, ({ volume, machineId }) => `${volume} ${machineId}`).values()];
-}
-
-type Dated = Pick<VolumeBackup, "at" | "id" | "machineId" | "volume">;
-
-function expiredOf(backups: readonly Dated[], keep: string | undefined): readonly { readonly id: string }[] {
-  const timed = (series: readonly Dated[]) => series.map(({ id, at }) => ({ id, at: Date.parse(at) }));
-  return keep === undefined ? [] : seriesIn(backups).flatMap((series) => superfluous(timed(series), parseKeep(keep)));
-}
-
 async function forgetOld(
-  { context, restic, at, signal }: Taking,
+  { context, restic, at, signal }: Omit<Drafting, "readsAll" | "warn">,
   { own, drafts }: Readonly<Record<"own" | "drafts", readonly VolumeBackup[]>>,
 ): Promise<void> {
   const { keep } = context.spec.backup?.volumes ?? {};
-  const old = expiredOf(own, keep);
-  const spent = drafts.filter((one) => one.at === at || Date.parse(at) - Date.parse(one.at) > abandonedMs);
+  const old = expiredOf(own, keep, at);
+  const spent = drafts.flatMap((one) =>
+    one.at === at || Date.parse(at) - Date.parse(one.at) > abandonedMs ? one.id : [],
+  );
   if (old.length + spent.length === 0) return;
-  const text = `restic forget --quiet ${old.length > 0 ? "--prune" : ""} ${[...old, ...spent].map(({ id }) => id).join(" ")}`;
-  await restic.run({ title: "remove old backups", text }, signal);
+  // Some versions of restic end with 0 although the store has refused.
+  const text = `restic forget --quiet ${old.length > 0 ? "--prune" : ""} ${[...old, ...spent].join(" ")} >"$job/out" 2>&1 &&
+  ! grep -q 'unable to remove' "$job/out" || { head -n 2 "$job/out"; exit 1; }`;
+  try {
+    await restic.run({ title: old.length > 0 ? "remove old backups" : "remove drafts", text }, signal);
+  } catch (error) {
+    if (old.length > 0 || !isBeltError(error, "volume.failed")) throw error;
+    emit(context, { event: "note", message: error.message }); // an append-only store keeps them
+  }
   if (old.length > 0)
-    emit(context, {
-      event: "note",
-      message: `removed what keep: ${keep} does not keep: ${old.map(({ id }) => id).join(", ")}`,
-    });
+    emit(context, { event: "note", message: `removed what keep: ${keep} does not keep: ${old.join(", ")}` });
 }

@@ -1,0 +1,188 @@
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
+import { createServer, request } from "node:http";
+import path from "node:path";
+import { pipeline } from "node:stream";
+import { setTimeout as delay } from "node:timers/promises";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { leftovers, must, on, patiently, postgres, pushPostgres, startClient } from "../support/database.ts";
+import { openRig, type Rig } from "../support/rig.ts";
+import { startS3 } from "../support/s3-server.ts";
+
+const file = `groups:\n  all: { role: manager, machines: mg1, disks: { data: { size: 1, mount: /srv/data } } }\nhost: { packages: [restic] }\n`;
+const name = "shop_db:/var/lib/postgresql/data";
+const dumping = (dump: string) => ({ "belt.backup.dump": dump, "belt.backup.load": "gunzip | psql" });
+let rig: Rig;
+let client: Awaited<ReturnType<typeof startClient>>;
+
+const run = (script: string) => on(rig, "mg1", script);
+const sql = (query: string) => run(`docker exec client psql -Atc '${query}'`);
+const store = (volumes: string) => rig.describe(`${file}backup: { to: ./backups, volumes: { ${volumes} } }\n`);
+const backups = async () => JSON.parse((await rig.belt("volume", "backups", name, "--json")).stdout).backups;
+
+async function restic(...words: string[]) {
+  const env = { ...process.env, RESTIC_PASSWORD: (await rig.belt("volume", "key")).stdout };
+  return execFileSync("restic", ["--no-cache", "-r", path.resolve(rig.state, "../../backups/volumes"), ...words], {
+    env,
+  });
+}
+
+async function deploy(labels: object) {
+  const db = {
+    image: postgres,
+    environment: { POSTGRES_PASSWORD_FILE: "/etc/group", PATH: "/dash:/usr/local/bin:/usr/bin:/bin" },
+    volumes: ["/srv/data/pg/:/var/lib/postgresql/data"],
+    networks: ["net"],
+    deploy: { endpoint_mode: "dnsrr", labels },
+  };
+  const stack = { version: "3.8", services: { db }, networks: { net: { attachable: true } } };
+  await writeFile(path.resolve(rig.state, "../../shop.yml"), JSON.stringify(stack));
+  return await must(rig, "stack deploy -c shop.yml shop");
+}
+
+beforeAll(async () => {
+  rig = await openRig("vol-cover", file);
+  await store("every: 1h, keep: 1h");
+  await must(rig, "up --yes");
+  await pushPostgres(rig);
+  await run("install -d -o 70 -g 70 -m 700 /srv/data/pg; mkdir '/srv/a, b'; echo 1 >'/srv/a, b/file'");
+  expect(await deploy({ "belt.backup": "off", "belt.backup.dupm": "x" })).toContain("Did you mean belt.backup.dump?");
+  client = await startClient(rig);
+  await client.expectAllRows();
+});
+afterAll(() => rig[Symbol.asyncDispose]());
+
+it("names a bind mount without a backup, takes it once a label asks, and takes a dump without a mount", async () => {
+  const create = (flags: string) =>
+    run(`docker service create -q --no-resolve-image --stop-grace-period 0s ${flags} ${postgres} sleep 1d`);
+  await create(`--name web --mount 'type=bind,"src=/srv/a, b",dst=/files'`);
+  const bare = "the bind mount /srv/a, b of web on mg1 is not backed up";
+  expect(await must(rig, "volume backup", 1)).toContain(bare);
+  expect(await must(rig, "status --check", 6)).toContain(bare);
+  await run("docker service update -d --label-add belt.backup=live web");
+  await create("--name far --read-only --label 'belt.backup.dump=echo rows | cat'");
+  expect(await must(rig, "volume backup")).not.toContain("warning");
+  const all = JSON.parse((await rig.belt("volume", "backups", "--json")).stdout).backups;
+  expect(Object.fromEntries(all.map((one) => [one.volume, one]))).toMatchObject({
+    "web:/files": { hostPath: "/srv/a, b", storedBytes: 2 },
+    "far:dump": { service: "far", storedBytes: 5 },
+  });
+  await run("docker service rm web far");
+});
+
+it("dumps a database on a data disk, and keeps good backups from failed, collapsed and later ones", async () => {
+  await deploy(dumping("pg_dump postgres | gzip"));
+  await sql("create table big as select md5(n::text) from generate_series(1, 20000) n");
+  expect(await must(rig, "status --check")).toContain("of shop_db on mg1 has no backup yet");
+  const rows = await client.committed();
+  await must(rig, "volume backup");
+  expect(await must(rig, "status --check")).not.toContain("backup");
+  await must(rig, `volume backup ${name}`);
+  const [, first] = await backups();
+  const dump = await restic("dump", first.id, "/dump");
+  expect(first.storedBytes).toBe(dump.length);
+  expect(String(execFileSync("gunzip", { input: dump })).split("\n")).toEqual(expect.arrayContaining(rows));
+  await restic("tag", "--remove", `at=${first.at}`, "--add", "at=2020-01-01T00:00:00.000Z", first.id);
+
+  await deploy(dumping("pg_dump nothing | gzip"));
+  expect(await must(rig, "volume backup", 1)).toContain('database "nothing" does not exist');
+  await deploy(dumping("pg_dump postgres | gzip"));
+  await sql("drop table big");
+  for (const _ of [1, 2]) expect(await must(rig, "volume backup")).toContain("has shrunk from");
+  expect(await backups()).toHaveLength(4);
+  const [accept] = /belt volume backup --accept-size \S+/.exec(await must(rig, "status --check", 6));
+  expect(await must(rig, accept)).toContain("removed what keep");
+  await must(rig, "status --check");
+  await client.expectAllRows();
+});
+
+/** Backs up with a pause, and calls `then` as it begins. */
+async function pausing(then: () => unknown) {
+  const running = rig.start("volume", "backup", "--accept-size", "--json");
+  await running.event((event) => event.event === "note" && event.message.startsWith("stopping"));
+  await then();
+  const t0 = Date.now(); // TIMING
+  const ended = await running.ended;
+  console.log("PAUSE", Date.now() - t0); // TIMING
+  await client.expectAllRows();
+  await expect.poll(() => run(leftovers), patiently).toBe("");
+  return ended;
+}
+const stalled = { code: 1, stdout: expect.stringContaining("restic made no progress for 30 s") };
+
+describe("a bucket", () => {
+  const closing = new AsyncDisposableStack();
+  let mood = "";
+  const use = async (more = "") => {
+    for (const [key, value] of Object.entries(env)) vi.stubEnv(key, value);
+    await store(`to: "s3://backups/shop", ${more}`);
+    mood = "";
+  };
+  let env: Record<string, string>;
+  beforeAll(async () => {
+    const s3 = closing.use(await startS3());
+    const gateway = (await run("ip route show default")).split(" ")[2];
+    const proxy = createServer((asked, reply) => {
+      const { method, headers, url } = asked;
+      if (mood === "silent") return;
+      if (mood === "append-only" && method === "DELETE" && !url.includes("/locks/"))
+        return void reply
+          .writeHead(403)
+          .end("<Error><Code>AccessDenied</Code><Message>Access Denied.</Message></Error>");
+      const onward = request(`${s3.env.AWS_ENDPOINT_URL_S3}${url}`, { method, headers }, (answer) =>
+        answer.pipe(reply.writeHead(answer.statusCode, answer.headers)),
+      );
+      async function* paced(chunks) {
+        for await (const chunk of chunks) yield await delay(mood === "slow" ? chunk.length / 50 : 0, chunk);
+      }
+      pipeline(
+        asked,
+        paced,
+        onward.on("error", () => reply.destroy()),
+        () => {},
+      );
+    });
+    await once(proxy.listen(0, gateway), "listening");
+    closing.defer(() => proxy.close().closeAllConnections());
+    env = { ...s3.env, AWS_ENDPOINT_URL_S3: `http://${gateway}:${proxy.address().port}` };
+    await deploy({ "belt.backup": "stop" });
+  });
+  afterAll(() => closing.disposeAsync());
+
+  it("that falls silent fails the backup, and the database starts again", async () => {
+    await use();
+    expect(
+      await pausing(() => {
+        mood = "silent";
+      }),
+    ).toMatchObject(stalled);
+  });
+
+  it("that is slow gets its time", async () => {
+    await use();
+    const ended = await pausing(() => {
+      mood = "slow";
+      return run("head -c 2200K /dev/urandom >/srv/data/pg/late");
+    });
+    expect(ended).toMatchObject({ code: 0 });
+  });
+
+  it("that refuses deletes takes backups", async () => {
+    await use();
+    const { length } = await backups();
+    mood = "append-only";
+    expect(await must(rig, "volume backup")).toContain("cannot remove drafts");
+    expect(await backups()).toHaveLength(length + 1);
+  });
+});
+
+it("starts the database again if an SFTP server falls silent", async () => {
+  await deploy({ "belt.backup": "stop" });
+  const hostKey = await run(`useradd -m -p '*' store; mkdir ~store/.ssh; ssh-keygen -qt ed25519 -N '' -f /root/store
+echo "command=\\"[ ! -e /run/silent ] || cat >/dev/null; /usr/lib/openssh/sftp-server\\" $(cat /root/store.pub)" >~store/.ssh/authorized_keys
+cut -d ' ' -f 1,2 /etc/ssh/ssh_host_ed25519_key.pub`);
+  vi.stubEnv("BELT_SFTP_KEY", await run("cat /root/store"));
+  await store(`to: "sftp://store@127.0.0.1/~/backups", hostKey: ${hostKey.trim()}`);
+  expect(await pausing(() => run("touch /run/silent"))).toMatchObject(stalled);
+});
