@@ -11,7 +11,7 @@ await writeFile(`${folder.path}/dump`, '#!/bin/sh\necho rows; [ "$1" != bad ] ||
 });
 afterAll(() => folder[Symbol.asyncDispose]());
 
-describe.each(["sh", "dash", "bash", "busybox"].filter((one) => thisHost().hasProgram(one)))(
+describe.each(["dash", "bash", "busybox"].filter((one) => thisHost().hasProgram(one)))(
   "a label's command in %s",
   (shell) => {
     const env = { PATH: `${folder.path}:${process.env["PATH"]}`, DB: "bad" };

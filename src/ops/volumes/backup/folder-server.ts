@@ -33,7 +33,7 @@ export function serveFolder(
     });
     server.on("request", (request, response) => {
       bodyOf(request, onProgress)
-        .then((body) => turns.run(() => answer(folder, request, body), signal))
+        .then((body) => turns.run(signal, () => answer(folder, request, body)))
         .finally(onProgress)
         .then(([status, body = "", headers]) =>
           response.writeHead(status, { "content-length": Buffer.byteLength(body), ...headers }).end(body),

@@ -26,7 +26,7 @@ function strictScript(command: string): string {
     // The last line ends the reading: a daemon that the command has started may keep the pipe open.
     const verdict =
       'worst=0; while read -r code last; do [ $code = 0 ] || worst=$code; [ -z "$last" ] || exit $worst; done; exit 1';
-    return `${start}; { (trap 'echo $? last' EXIT; ( :; ${body}\n) 9>&1 >&8 8>&-) | (${verdict}); } 8>&1`;
+    return `${start}; { (trap 'echo $? last' EXIT; ( :; ${body}\n) 9>&1 >&8 8>&-; exit $?) | (${verdict}); } 8>&1`;
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     return `${start}; ${command.includes("|") ? `${hasPipefail} || ${unchecked}` : ":"}\n${command}`;
@@ -58,7 +58,7 @@ function carriesData({ words }: Command): boolean {
 function checkedPipeline(parts: readonly Command[], isHandled: boolean): string {
   const each = parts.map(
     (part) =>
-      `(trap "echo \\$? ${carriesData(part) ? 0 : 141} >&7; exit 0" EXIT; ( ${part.text(isHandled)} ) 7>&- 8>&-)`,
+      `(trap "echo \\$? ${carriesData(part) ? 0 : 141} >&7; exit 0" EXIT; ( ${part.text(isHandled)} ) 7>&- 8>&-; exit $?)`,
   );
   const verdict = `worst=0; for part in${" x".repeat(parts.length)}; do read -r code fine || exit 1; case $code in (0|$fine) ;; (*) worst=$code ;; esac; done; exit $worst`;
   return `{ { ${each.join(" | ")}; } 7>&1 >&8 | (${verdict}); } 8>&1`;

@@ -88,7 +88,7 @@ export async function backUpVolumes(
   names: readonly string[],
   { acceptSize }: VolumeBackupOptions = {},
 ): Promise<VolumeBackupOutcome> {
-  const { context, aside, signal } = held;
+  const { context, signal } = held;
   const results = new RunResults(context);
   const at = new Date(context.deps.clock.now()).toISOString();
   const attempt = async (machine: string, work: () => Promise<unknown>): Promise<void> => {
@@ -103,6 +103,7 @@ export async function backUpVolumes(
   const halted = seen.services.filter(({ service }) => service.goal.haltedBy === backupCommand);
   for (const { name, spec } of halted)
     await attempt(machineOfHost(seen, haltOf(spec)?.node ?? ""), () => resumeAbandoned(held, seen.managers, name));
+  await held.unlock();
   if (halted.length > 0) seen = await survey(context, signal);
   const store = await storeOf(context);
   const { units, leftOut } = await select(context.spec, seen, names, signal);
@@ -112,7 +113,7 @@ export async function backUpVolumes(
   const restics: Restic[] = [];
   const writers = [...new Set(units.map((unit) => unit.host))].map((host) => new Restic(context, store, host));
   for (const restic of writers)
-    await attempt(restic.host.name, () => aside(restic.prepare(writers, signal)).then(() => restics.push(restic)));
+    await attempt(restic.host.name, () => restic.prepare(writers, signal).then(() => restics.push(restic)));
   const warnings: string[] = [];
   const warn = (message: string): void => void warnings.push(message);
   const ownOf = (all: readonly VolumeBackup[]) => all.filter(({ cluster }) => cluster === context.spec.name);
@@ -127,14 +128,14 @@ export async function backUpVolumes(
           isStall(error) ? Promise.reject(error) : attempt(restic.host.name, () => work),
         );
       const mend = async (): Promise<void> => {
-        readsAll = await aside(restic.isDamaged(signal));
+        readsAll = await restic.isDamaged(signal);
         if (!readsAll) return;
         const message = `${store.name} is damaged, so its index is rebuilt, and all files are read again`;
         emit(context, { event: "note", message });
-        await aside(restic.repairIndex(signal));
+        await restic.repairIndex(signal);
       };
       if (!earlier) await unlessStalled(mend());
-      earlier ??= acceptSize ? [] : ownOf((await aside(restic.list(signal))).backups);
+      earlier ??= acceptSize ? [] : ownOf((await restic.list(signal)).backups);
       const taking = { ...held, restic, at, readsAll, warn, earlier };
       for (const unit of units.filter(({ host }) => host === restic.host))
         await unlessStalled(backUp(taking, seen, unit, (draft) => written.set(draft, restic)));
@@ -153,7 +154,7 @@ export async function backUpVolumes(
   const last = [...written.values()].at(-1);
   if (last)
     await attempt(last.host.name, async () => {
-      const all = await aside(last.list(signal));
+      const all = await last.list(signal);
       const own = ownOf(all.backups);
       backups = own.filter((one) => one.at === at);
       if (all.newer) throw all.newer;
@@ -170,13 +171,11 @@ export async function backUpVolumes(
       // restic's tag ends with 0 even if it could not write.
       const lost = [...written.keys()].find((draft) => !backups.some((one) => isSame(one, draft)));
       if (lost) throw new BeltError("volume.failed", `${store.name} does not list the new backup of ${lost.volume}`);
-      if (readsAll && (await aside(last.isDamaged(signal))))
+      if (readsAll && (await last.isDamaged(signal)))
         throw new BeltError("volume.failed", `${store.name} has lost data of earlier backups, so none was removed`, {
           hint: "Test the new backups: belt volume verify. Then find the damaged ones with restic check, and remove them with restic forget.",
         });
-      await aside(
-        forgetOld({ context, signal, restic: last, at }, { own: shrunk.length > 0 ? [] : own, drafts: all.drafts }),
-      );
+      await forgetOld({ context, signal, restic: last, at }, { own: shrunk.length > 0 ? [] : own, drafts: all.drafts });
     });
   if (names.length === 0) {
     const bare = units.length === 0 && leftOut.find(({ what }) => what);
@@ -242,7 +241,7 @@ interface Taking extends Drafting, Held {
 }
 
 async function backUp(taking: Taking, seen: Survey, unit: Unit, onWhole: (draft: VolumeBackup) => void): Promise<void> {
-  const { context, aside, signal, restic, earlier } = taking;
+  const { context, signal, restic, earlier } = taking;
   const { host, sources } = unit;
   const work = `Back up ${sources.map(({ volume }) => volume).join(", ")} on ${host.name}`;
   emit(context, { event: "work-started", work });
@@ -254,11 +253,9 @@ async function backUp(taking: Taking, seen: Survey, unit: Unit, onWhole: (draft:
   };
   // For a service that stops, this first pass stores nearly all, so that the second has little to read.
   for (const one of methods)
-    await aside(
-      one.method === "idle"
-        ? whileUnused({ host, volumes: mountedAs(host, one) }, () => write([one]), signal)
-        : write([one]),
-    );
+    await (one.method === "idle"
+      ? whileUnused({ host, volumes: mountedAs(host, one) }, () => write([one]), signal)
+      : write([one]));
   const stopped = methods.filter(({ method }) => method === "stop");
   if (stopped.length > 0) {
     const volumes = stopped.flatMap((one) => mountedAs(host, one));
@@ -277,7 +274,7 @@ async function backUp(taking: Taking, seen: Survey, unit: Unit, onWhole: (draft:
     const sizes = Object.entries({ storedBytes: draft.storedBytes, shrunkFrom: collapseOf(draft, previous) });
     const tags = [wholeTag, ...sizes.flatMap(([key, value]) => (value === undefined ? [] : `${key}=${value}`))];
     const text = `restic tag --quiet --remove ${draftTag} --add ${tags.join(" --add ")} ${draft.id}`;
-    await aside(restic.run({ title: "mark the backup as whole", text }, signal));
+    await restic.run({ title: "mark the backup as whole", text }, signal);
     onWhole(draft);
   }
   emit(context, { event: "work-finished", work, effect: "changed" });
