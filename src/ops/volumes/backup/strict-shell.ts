@@ -22,15 +22,20 @@ const unchecked = `echo "${shellWarning}a pipeline in this command cannot be che
 function strictScript(command: string): string {
   const start = `if ${hasPipefail}; then set -o pipefail; fi`;
   try {
-    const body = new Rewriter(command).script();
+    const body = new Rewriter(`${command}\n`).script();
     // The last line ends the reading: a daemon that the command has started may keep the pipe open.
     const verdict =
       'worst=0; while read -r code last; do [ $code = 0 ] || worst=$code; [ -z "$last" ] || exit $worst; done; exit 1';
-    return `${start}; { (trap 'echo $? last' EXIT; ( :; ${body}\n) 9>&1 >&8 8>&-; exit $?) | (${verdict}); } 8>&1`;
+    return `${start}; { (${keepingGoing(body)} 9>&1 >&8 8>&-; echo $? last) | (${verdict}); } 8>&1`;
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     return `${start}; ${command.includes("|") ? `${hasPipefail} || ${unchecked}` : ":"}\n${command}`;
   }
+}
+
+/** A subshell after which its parent goes on, also under `set -e`. */
+function keepingGoing(text: string): string {
+  return `belt_flags=$-; set +e; (case $belt_flags in (*e*) set -e ;; esac; ${text} )`;
 }
 
 /** Rewritten text, which depends on whether something around it handles its failure. */
@@ -57,8 +62,7 @@ function carriesData({ words }: Command): boolean {
 /** A pipeline that ends as under `pipefail`. A part such as `yes` may be cut off by its reader. */
 function checkedPipeline(parts: readonly Command[], isHandled: boolean): string {
   const each = parts.map(
-    (part) =>
-      `(trap "echo \\$? ${carriesData(part) ? 0 : 141} >&7; exit 0" EXIT; ( ${part.text(isHandled)} ) 7>&- 8>&-; exit $?)`,
+    (part) => `(${keepingGoing(part.text(isHandled))} 7>&- 8>&-; echo $? ${carriesData(part) ? 0 : 141} >&7)`,
   );
   const verdict = `worst=0; for part in${" x".repeat(parts.length)}; do read -r code fine || exit 1; case $code in (0|$fine) ;; (*) worst=$code ;; esac; done; exit $worst`;
   return `{ { ${each.join(" | ")}; } 7>&1 >&8 | (${verdict}); } 8>&1`;

@@ -1,0 +1,87 @@
+import { expect, it } from "vitest";
+import { mountsOf } from "../../../src/core/data/mounts.ts";
+import { idleBackupLabels } from "../../../src/ops/stacks/compare/backup-labels.ts";
+import { coverageFindings } from "../../../src/ops/volumes/backup/coverage.ts";
+import { collapseOf, expiredOf } from "../../../src/ops/volumes/backup/history.ts";
+
+const volume = { Type: "volume", Source: "pg", Target: "/data" };
+const bind = (Source: string) => ({ Type: "bind", Source, Target: "/data" });
+const nfs = { ...volume, VolumeOptions: { DriverConfig: { Options: { type: "nfs", device: ":/x" } } } };
+const dump = { "belt.backup.dump": "a", "belt.backup.load": "b" };
+const stop = { "belt.backup": "stop" };
+const cluster = { backup: { volumes: {} }, hasDisks: true, machines: [{ name: "n1", disks: [{ mount: "/disk" }] }] };
+const specOf = (Labels, Mounts, Mode = {}) => ({
+  Name: "db",
+  Labels,
+  Mode,
+  TaskTemplate: { ContainerSpec: { Mounts } },
+});
+const findings = (spec, backups = [], machines = ["n1"]) =>
+  coverageFindings(cluster, [{ name: "db", spec, machines }], { backups });
+
+it.each([
+  ["pending pg", {}, [volume]],
+  ["pending db:/data", {}, [bind("/disk/pg")]],
+  ["uncovered db:/data", {}, [bind("/diskette")]],
+  ["pending db:/data", stop, [bind("/srv/pg")]],
+  ["uncovered pg", stop, [nfs]],
+  ["pending db:dump", dump, [nfs]],
+  ["pending db:dump", dump, []],
+  ["", {}, [bind("/var/run/docker.sock")]],
+  ["", { "belt.backup": "off" }, [volume]],
+])("finds %j for the labels %j", (expected, labels, mounts) => {
+  const found = findings(specOf(labels, mounts)).map(({ code, subject }) => `${code.split("-")[1]} ${subject}`);
+  expect(found.join()).toBe(expected);
+});
+
+it("names the node whose twin of a volume has no backup", () => {
+  expect(findings(specOf({}, [volume]), [{ volume: "pg", node: "n1" }], ["n1", "n2"])).toMatchObject([
+    { message: "the volume pg of db on n2 has no backup yet" },
+  ]);
+});
+
+const warnings = (spec, of = cluster) =>
+  idleBackupLabels(of, { name: "db", spec, mounts: mountsOf(spec), mayRunOn: [{}, {}] }).map(({ message }) => message);
+
+it.each([
+  ["is unknown", specOf({ "belt.bakup": "stop" }, [volume])],
+  ['is "stpo"', specOf({ "belt.backup": "stpo" }, [volume])],
+  ["writes to no local", specOf(stop, [nfs])],
+  ["without a dump", specOf({ "belt.backup.load": "b" }, [volume])],
+  ["cannot restore", specOf({ "belt.backup.dump": "a" }, [volume])],
+  ["mounts no data", specOf({ ...dump, "belt.backup.path": "/date" }, [volume])],
+  ["several mounts", specOf(dump, [volume, { ...volume, Source: "b", Target: "/b" }])],
+  ["global service", specOf(stop, [volume], { Global: {} })],
+  ["several nodes", specOf(stop, [volume], { Replicated: { Replicas: 2 } })],
+  ["on the volume pg", specOf({}, [{ ...volume, VolumeOptions: { Labels: stop } }])],
+])("a deploy warns of a label: %s", (words, spec) => {
+  expect(warnings(spec)).toEqual([expect.stringContaining(words)]);
+});
+
+it("a deploy warns of good labels only if the cluster has no backups of volumes", () => {
+  for (const spec of [specOf(dump, []), specOf(dump, [volume]), specOf(stop, [bind("/srv/pg")])])
+    expect([warnings(spec).length, warnings(spec, {}).length]).toEqual([0, 1]);
+});
+
+it("a collapse lasts until the size is back, and a dump is not compared with files", () => {
+  const sized = (storedBytes, more = {}) => ({ method: "dump", bytes: 1e8, storedBytes, ...more });
+  expect(collapseOf(sized(20), sized(1000))).toBe(1000);
+  expect(collapseOf(sized(600), sized(20, { shrunkFrom: 1000 }))).toBe(1000);
+  for (const previous of [
+    sized(1000),
+    sized(20, { shrunkFrom: 1000 }),
+    sized(undefined),
+    sized(1e8, { method: "stop" }),
+  ])
+    expect(collapseOf(sized(950), previous)).toBeUndefined();
+});
+
+it("retention keeps recent backups, and a whole one beside a collapsed one", () => {
+  const all = ["09T12", "09T11", "07T12", "07T11", "07T10"].map((id) => ({
+    id,
+    at: `2026-11-${id}:00:00Z`,
+    shrunkFrom: id === "07T12" ? 9 : undefined,
+  }));
+  expect(expiredOf(all, "2d", all[0].at)).toEqual(["07T10"]);
+  expect(expiredOf(all.slice(2), "1d", all[0].at)).toEqual([]);
+});
