@@ -2,7 +2,7 @@ import type { ClusterContext } from "../core/context.ts";
 import { observe } from "../core/observe/observe.ts";
 import type { DataLossConsent } from "../core/run/overrides.ts";
 import { underLock, type Work } from "../core/run/under-lock.ts";
-import type { BackupChoice } from "../ops/volumes/backup/catalog.ts";
+import type { BackupChoice, VerifyOutcome } from "../ops/volumes/backup/catalog.ts";
 import type { VolumeBackup } from "../ops/volumes/backup/restic.ts";
 import type { RestoredVolume, VolumeRestore } from "../ops/volumes/backup/restore.ts";
 import type { VolumeBackupOptions, VolumeBackupOutcome, VolumeBackupPlan } from "../ops/volumes/backup/take.ts";
@@ -36,17 +36,14 @@ export interface Volumes {
   planBackup(names: readonly string[], signal: AbortSignal, options?: VolumeBackupOptions): Promise<VolumeBackupPlan>;
   /** The backups in the store, the newest first. Installs restic on a manager if no machine has it, as `planRestore` does. */
   backups(signal: AbortSignal): Promise<readonly VolumeBackup[]>;
-  /** @throws BeltError `guard.data` before any change; `volume.failed` */
+  /** Without `volumes`, the outcome is `partial` if only some are restored. @throws BeltError `guard.data` before any change; `volume.failed` */
   restore(
     restore: VolumeRestore,
     signal: AbortSignal,
   ): Promise<Outcome & { readonly volumes: readonly RestoredVolume[] }>;
   planRestore(restore: VolumeRestore, signal: AbortSignal): Promise<readonly RestoredVolume[]>;
-  /** Restores backups into a scratch volume on `node`, and compares each file with its checksums. */
-  verify(
-    choice: BackupChoice & { readonly node?: string | undefined },
-    signal: AbortSignal,
-  ): Promise<Outcome & { readonly backups: readonly VolumeBackup[] }>;
+  /** Restores backups into scratch space, compares each file with its checksums, and tries their services on them in throwaway tasks. */
+  verify(choice: BackupChoice & { readonly node?: string | undefined }, signal: AbortSignal): Promise<VerifyOutcome>;
   /** The password of the restic repository. */
   key(): Promise<Secret>;
 }

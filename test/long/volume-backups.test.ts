@@ -118,7 +118,7 @@ it("starts a service that a killed backup has stopped, and leaves no credential 
   expect(await backups()).toHaveLength(1);
   await store("keep: 1w");
   await must(rig, "volume backup");
-  expect(await backups()).toMatchObject([{ method: "stop" }]);
+  expect(await backups()).toMatchObject([{ method: "stop" }, { method: "live" }]);
   await client.expectAllRows();
   expect(await deployDatabase(rig, { labels: stop })).toContain("Nothing changed");
 });
@@ -142,7 +142,7 @@ cp /root/store.pub ~store/.ssh/authorized_keys; cut -d ' ' -f 1,2 /etc/ssh/ssh_h
   await must(rig, "volume backup shop_pg");
   await on(rig, "mg1", "docker pause client");
   expect(await must(rig, "volume restore shop_pg --yes", 4)).toContain("would replace the data");
-  expect(await must(rig, "volume restore shop_pg --replace", 1)).toContain("The former data is back in place;");
+  expect(await must(rig, "volume restore shop_pg --replace", 1)).toContain("are as they were");
   await expectRows(await client.committed());
   await deployDatabase(rig, { labels: dump });
   await sql("drop table rows");

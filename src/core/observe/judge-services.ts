@@ -17,6 +17,14 @@ const maxAtOnce = 16;
 /** Gives the machines with their nodes; only called if one must be asked. */
 export type Machines = () => Promise<Pick<Observed, "machines">> | Pick<Observed, "machines">;
 
+/** How the names of the services begin in which backups are loaded or tried. */
+export const trialPrefix = "belt-trial-";
+
+/** Such a service may fail, and only the command that has made it judges that. */
+function withoutTrials<Service extends Judgeable>(services: readonly Service[]): readonly Service[] {
+  return services.filter(({ name, goal }) => goal.kind !== "run" || !name.startsWith(trialPrefix));
+}
+
 /** Reads what services are judged by. */
 export async function readEvidence(
   manager: Pick<Engine, "nodes" | "services"> & { readonly tasks: Pick<Engine["tasks"], "history"> },
@@ -27,7 +35,7 @@ export async function readEvidence(
     manager.tasks.history(signal),
     manager.nodes.list(signal),
   ]);
-  return { services, tasks, nodes };
+  return { services: withoutTrials(services), tasks, nodes };
 }
 
 /**
@@ -42,7 +50,8 @@ export async function judgeServices<Service extends Judgeable>(
   signal: AbortSignal,
 ): Promise<readonly Judged<Service>[]> {
   const { found = new Map<string, Ending>() } = work;
-  const verdicts = judgeAll(work);
+  const services = withoutTrials(work.services);
+  const verdicts = judgeAll({ ...work, services });
   const noted = notedEndings(work.nodes);
   const open = verdicts.flatMap(inDoubt).filter(({ id }) => !noted.has(id) && !found.has(id));
   if (open.length === 0) return verdicts;
@@ -59,7 +68,7 @@ export async function judgeServices<Service extends Judgeable>(
     for (const [id, ending] of await withDeadline(late, context.deps.clock, signal, ask)) found.set(id, ending);
   });
   signal.throwIfAborted();
-  return judgeAll({ ...work, found });
+  return judgeAll({ ...work, services, found });
 }
 
 /** The engine records that it was told to stop a container, but its API does not show that. */

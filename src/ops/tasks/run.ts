@@ -16,7 +16,7 @@ import { execIn, relay, type TaskCommand, type TaskExecOptions, untilAborted } f
 import { explainTask } from "./explain.ts";
 import { commandOf, keeperShell, withKeeper } from "./run-keeper.ts";
 import { nodeForRun } from "./run-node.ts";
-import { type RunOverrides, runSpec } from "./run-spec.ts";
+import { type RunOverrides, type RunSpec, runSpec } from "./run-spec.ts";
 import {
   containerPath,
   hasEnded,
@@ -64,32 +64,26 @@ export async function runTask(
   signal: AbortSignal,
 ): Promise<number> {
   const { calls } = swarm;
-  const { hostname: host, pid } = context.deps;
   const { startTimeoutMs = 300_000 } = options;
   const services = await swarm.services.list(signal);
   const service = services.find(({ name }) => name === options.service);
   const specs = service && (await swarm.services.specs(service.id, signal));
   const names = services.map(({ name }) => name);
   if (!service || !specs) throw noSuchName(options.service, names, "service");
-  const owner = { host, boot: await bootId(), pid, startTime: (await processStartTime(pid)) ?? "", startTimeoutMs };
-  await clearLeftovers(context, calls, owner, signal);
+  const owner = await prepareRun(context, calls, startTimeoutMs, signal);
   const name = `belt-run-${service.name.slice(0, 40)}-${randomHex(4)}`;
   const isCopy = options.argv.length === 0 && options.entrypoint === undefined;
   const home = await nodeForRun(context, swarm, { service, spec: specs.spec, services, isCopy }, signal);
   if (home) emit(context, { event: "note", message: home.note });
-  const spec = runSpec(specs.spec, { name, owner: JSON.stringify(owner), home }, options);
+  const spec = runSpec(specs.spec, { name, owner, home }, options);
   const hasKeeper = options.stdin !== undefined || options.terminal !== undefined;
   const body = hasKeeper ? withKeeper(spec) : spec;
-  const login = registryAuthFor(context.spec, body.TaskTemplate.ContainerSpec.Image);
-  const headers = login ? { "X-Registry-Auth": login.reveal() } : {};
   signal.throwIfAborted();
   // An abort must not cut these calls short: the service could appear after its removal.
   const steady = new AbortController().signal;
   let stopped: (() => Promise<unknown>) | undefined;
   try {
-    const call = { method: "POST", path: "/services/create", body, headers } as const;
-    const { ID: id } = await calls.send(call, z.object({ ID: z.string() }), steady);
-    const own = { ...service, id };
+    const own = { ...service, id: await createRun(context, calls, body, steady) };
     const started = await startedTask(context, swarm, { service: own, startTimeoutMs, hasKeeper }, signal);
     const isKnown = swarm.observed.nodes.some((node) => node.id === started.nodeId && node.status === "ready");
     const [task] = nameTasks([started], [own], (isKnown ? swarm : await openSwarm(context, signal)).observed);
@@ -125,6 +119,32 @@ export async function runTask(
     await removeRun(context, calls, name, steady);
     await stopped?.().catch(() => {}); // its container may be gone, or its node
   }
+}
+
+/** Removes what earlier runs have left. Resolves with the label's value that makes this process the owner of a run. */
+export async function prepareRun(
+  context: LiveCluster,
+  calls: Requests,
+  startTimeoutMs: number,
+  signal: AbortSignal,
+): Promise<string> {
+  const { hostname: host, pid } = context.deps;
+  const owner = { host, boot: await bootId(), pid, startTime: (await processStartTime(pid)) ?? "", startTimeoutMs };
+  await clearLeftovers(context, calls, owner, signal);
+  return JSON.stringify(owner);
+}
+
+/** Creates a run's service, with the login for its image. Resolves with its id. */
+export async function createRun(
+  context: LiveCluster,
+  calls: Requests,
+  body: RunSpec,
+  signal: AbortSignal,
+): Promise<string> {
+  const login = registryAuthFor(context.spec, body.TaskTemplate.ContainerSpec.Image);
+  const headers = login ? { "X-Registry-Auth": login.reveal() } : {};
+  const call = { method: "POST", path: "/services/create", body, headers } as const;
+  return (await calls.send(call, z.object({ ID: z.string() }), signal)).ID;
 }
 
 /** Passes the log of a run on as its output, each byte once however often it is read. */
@@ -170,7 +190,7 @@ class RunOutput {
 }
 
 /** Waits until the task's command has started. @throws BeltError `task.failed`, `task.no-shell`, `timeout` */
-async function startedTask(
+export async function startedTask(
   { deps }: Pick<LiveCluster, "deps">,
   { calls, observed }: OpenSwarm,
   { service, startTimeoutMs, hasKeeper }: { service: SwarmService; startTimeoutMs: number; hasKeeper: boolean },
@@ -198,7 +218,12 @@ async function startedTask(
 }
 
 /** Removes a run's service. A failure is a note: the run's result counts. */
-async function removeRun(context: LiveCluster, calls: Requests, name: string, signal: AbortSignal): Promise<void> {
+export async function removeRun(
+  context: LiveCluster,
+  calls: Requests,
+  name: string,
+  signal: AbortSignal,
+): Promise<void> {
   await removeService(calls, name, signal).catch((error: unknown) => {
     const message = `Could not remove the temporary service ${name} (${messageOf(error)}). The next belt run removes it.`;
     emit(context, { event: "note", message });

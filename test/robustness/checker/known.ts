@@ -20,22 +20,11 @@ const knownFaults: readonly KnownFault[] = [
     when: (_, past, { world }) => world.data === "unpinned" && past.some(faultOf),
   },
   {
-    name: "clients reach a database before its dump is loaded",
-    what: /empty database/,
-    when: (_, past, { world }) =>
-      world.backup === "dump" && past.slice(-2).some((one) => attempted(one, /^volume restore/)),
-  },
-  {
     name: "a failed dump counts as a backup",
     what: /the restored backup lacks/,
     when: (_, past) => during(/^dump fails/)(past.findLast((one) => succeeded(one, /^volume backup/))),
   },
   { name: "a silent store holds up a backup", what: /^belt volume backup did not end/, when: during(/^store stalls/) },
-  {
-    name: "a volume on a data disk cannot be restored in place",
-    what: /cannot be restored: exit code [24]/,
-    when: (_, __, { world }) => world.data === "disk",
-  },
   {
     name: "each folder has its own list of operators",
     what: /logs in, although|has access, and is refused|up changed .*authorized_keys/,

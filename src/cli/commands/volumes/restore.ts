@@ -15,10 +15,10 @@ const backupId = {
 export const volumeRestore: CliCommand = {
   usage: "[volume...]",
   details:
-    "Fetches and compares the backups first, then stops the volumes' services, exchanges the volumes, and starts the services on them. A dump is read by the command in the service's label belt.backup.load.\n\nData that is replaced is kept under another name, and put back if services that ran with it do not come up.",
+    "Fetches and compares the backups first, and loads a dump in a throwaway task, with the command in the service's label belt.backup.load. Then it stops the services, exchanges the data, and starts them on it. A bind mount is named SERVICE:/TARGET.\n\nData that is replaced is kept under another name, and put back if services that ran with it do not come up.",
   options: [
     dryRun,
-    { flags: "--mounted", summary: "Restore every volume that a service mounts", excludes: ["--as"] },
+    { flags: "--mounted", summary: "Restore all that services mount, and name what has no backup", excludes: ["--as"] },
     backupId,
     { flags: "--node <node>", summary: "The machine (default: the one with the volume, else the backup's own)" },
     { flags: "--as <name>", summary: "Restore into a volume of another name" },
@@ -79,24 +79,29 @@ export const volumeRestore: CliCommand = {
 export const volumeVerify: CliCommand = {
   usage: "[volume...]",
   details:
-    "Restores the newest backup of each volume into a scratch volume, compares every file with the checksums that were taken when it was backed up, and removes that volume. No service is touched, and none is started on the files.",
+    "Restores the newest backup of each volume into scratch space, and compares every file with its checksum. A throwaway task of its service, which no client can reach, then loads the dump or starts on the files. If the service cannot run in isolation, the backup is only compared. No running service is touched.",
   options: [
     dryRun,
     backupId,
-    { flags: "--node <node>", summary: "The machine to restore on (default: one that has restic)" },
+    { flags: "--node <node>", summary: "The machine to restore on (default: the backup's own)" },
   ],
   examples: [["belt volume verify", "The newest backup of each volume"]],
   json: "lines",
   run: (call, context) =>
     perform(context, async ({ volumes }) => {
-      wouldDo(context, `restore ${call.args.join(", ") || "each volume"} into a scratch volume, and compare it`);
+      wouldDo(
+        context,
+        `restore ${call.args.join(", ") || "each volume"} into a scratch volume, and try its service on it`,
+      );
       const outcome = await volumes.verify(
         { volumes: call.args, backup: call.text("--backup"), node: call.text("--node") },
         context.signal,
       );
+      const untried = outcome.rehearsals?.filter(({ shown }) => shown === "compared").length;
+      const extent = untried ? `${untried} of them only compared` : "each tried by its service";
       return {
         outcome,
-        done: `Restored and compared ${count(outcome.backups.length, "backup")}`,
+        done: `Restored and compared ${count(outcome.backups.length, "backup")}, ${extent}`,
         unchanged: "There is no backup to verify",
       };
     }),

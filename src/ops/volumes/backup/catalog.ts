@@ -3,15 +3,17 @@ import { type ClusterContext, emit } from "../../../core/context.ts";
 import { conclude } from "../../../core/run/outcome.ts";
 import { RunResults } from "../../../core/run/results.ts";
 import type { Held } from "../../../core/run/under-lock.ts";
+import type { Machine } from "../../../providers/provider.ts";
 import type { Outcome } from "../../../state/result.ts";
 import { forAll } from "../../../util/async/concurrency.ts";
-import { BeltError, isBeltError } from "../../../util/errors.ts";
-import { bytesText } from "../../../util/text/bytes-text.ts";
+import { BeltError } from "../../../util/errors.ts";
 import { nearestName } from "../../../util/text/nearest.ts";
 import { hostOf, type Survey, survey } from "../survey.ts";
-import { incomingName, lackOfRoom, type VolumeHost } from "../volume-host.ts";
-import { fetchBackup } from "./fetch.ts";
+import { lackOfRoom, type VolumeHost } from "../volume-host.ts";
+import { boundPath, mountsWith } from "./owners.ts";
+import type { Cast, Rehearsal } from "./rehearse.ts";
 import { isTooOld, type Listing, Restic, type VolumeBackup } from "./restic.ts";
+import { roomFor } from "./site.ts";
 import { type Store, storeOf } from "./store.ts";
 
 /** The cluster, and the backups in its store. */
@@ -71,7 +73,10 @@ export function choose(
     backups.filter((one) => !named || one === named || (one.at === named.at && one.volume !== named.volume)),
     ({ volume }) => volume,
   );
-  return [...new Set(volumes.length > 0 ? volumes : byVolume.keys())].flatMap((name) => {
+  const storedAs = (name: string): string =>
+    [...byVolume.values()].flat().find(({ volume, aliases }) => volume === name || aliases?.includes(name))?.volume ??
+    name;
+  return [...new Set(volumes.length > 0 ? volumes.map(storedAs) : byVolume.keys())].flatMap((name) => {
     const all = byVolume.get(name) ?? [];
     const newest = all.find((one) => one.cluster === cluster) ?? all[0];
     if (newest) return all.filter(({ at }) => at === newest.at);
@@ -81,57 +86,62 @@ export function choose(
   });
 }
 
-/** @throws BeltError `guard.data` if backups do not fit on a machine. */
-export async function requireRoom(
-  host: VolumeHost,
-  backups: readonly VolumeBackup[],
-  signal: AbortSignal,
-): Promise<void> {
-  // A dump lies beside the database that is loaded from it.
-  const bytes = backups.reduce((sum, one) => sum + one.bytes * (one.method === "dump" ? 2 : 1), 0);
-  const lack = lackOfRoom(host.name, { bytes, files: 0 }, await host.free(signal));
-  if (lack)
-    throw new BeltError("guard.data", `cannot restore ${backups.map(({ volume }) => volume).join(", ")}: ${lack}`, {
-      hint: `Choose another machine with --node, or make room there: belt prune ${host.name}`,
-    });
+/** The result of a verification. */
+export interface VerifyOutcome extends Outcome {
+  /** The backups that have passed. */
+  readonly backups: readonly VolumeBackup[];
+  /** What was shown of each. */
+  readonly rehearsals?: readonly Rehearsal[];
 }
 
-/** Restores backups into a scratch volume, compares every file with its checksums, and removes that volume. */
+/** Restores backups into scratch space, compares each file with its checksums, and tries their services on them. The lock is given up meanwhile. */
 export async function verifyBackups(
   { context, aside, signal }: Held,
   { node, ...choice }: BackupChoice & { readonly node?: string | undefined },
-): Promise<Outcome & { readonly backups: readonly VolumeBackup[] }> {
+): Promise<VerifyOutcome> {
   const results = new RunResults(context);
   const catalog = await aside(readCatalog(context, signal));
-  const host = node === undefined ? catalog.reader : hostOf(catalog.seen, node);
-  const verify = async (backup: VolumeBackup): Promise<string> => {
-    const name = `belt-verify-${backup.id}`;
-    await requireRoom(host, [backup], signal);
-    await fetchBackup(
-      new Restic(context, catalog.store, host),
-      backup,
-      { name, labels: { "belt.data": "disposable" } },
-      signal,
-    );
-    const { bytes, files } = await host.measure([incomingName(name)], signal);
-    await host.remove(incomingName(name), signal);
-    return backup.method === "dump"
-      ? `a dump of ${bytesText(bytes)}, which was not loaded`
-      : `${bytesText(bytes)} in ${files} ${files === 1 ? "entry" : "entries"}`;
-  };
-  const backups: VolumeBackup[] = [];
-  for (const backup of choose(catalog, context.spec.name, choice))
-    try {
-      const message = `restored and compared ${backup.id} of ${backup.volume}: ${await aside(verify(backup))}`;
-      emit(context, { event: "note", machine: host.name, message });
-      backups.push(backup);
-    } catch (error) {
-      if (signal.aborted || !isBeltError(error, "volume.failed", "guard.data")) throw error;
-      results.report(host.name, "volumes", error);
+  const { judgeOf, rehearse } = await import("./rehearse.ts");
+  const { seen, store, reader } = catalog;
+  const named = node === undefined ? undefined : hostOf(seen, node);
+  const chosen = choose(catalog, context.spec.name, choice);
+  const casts: (Cast & { readonly backups: VolumeBackup[] })[] = [];
+  for (const backup of chosen) {
+    const service = judgeOf(seen, backup);
+    // Its own machine has restic, the service's image, and its other mounts.
+    const own = service && seen.hosts.find(({ session }) => session.machine.id === backup.machineId);
+    const hasRoom = async (host: VolumeHost): Promise<boolean> =>
+      boundPath(seen, host, backup) !== undefined || !lackOfRoom(host.name, roomFor([backup]), await host.free(signal));
+    const host = named ?? (own && (await aside(hasRoom(own))) ? own : reader);
+    // Each replica may have a volume of its own for the same mount.
+    const isBeside = (other: VolumeBackup): boolean =>
+      service !== undefined &&
+      other.at === backup.at &&
+      other.machineId === backup.machineId &&
+      !mountsWith(service, other).some((mount) => mountsWith(service, backup).includes(mount));
+    const cast = casts.find((one) => one.service === service && one.host === host && one.backups.every(isBeside));
+    if (cast) cast.backups.push(backup);
+    else casts.push({ seen, store, host, service, backups: [backup] });
+  }
+  const rehearsals: Rehearsal[] = [];
+  const machines = new Set<Machine>();
+  for (const cast of casts)
+    for (const result of await aside(rehearse(context, cast, signal))) {
+      const { name, session } = cast.host;
+      if (result instanceof BeltError) {
+        results.report(name, "volumes", result);
+        continue;
+      }
+      const volume = chosen.find(({ id }) => id === result.backup)?.volume;
+      emit(context, {
+        event: "note",
+        machine: name,
+        message: `restored and compared ${result.backup} of ${volume}: ${result.detail}`,
+      });
+      rehearsals.push(result);
+      machines.add(session.machine);
     }
+  const backups = chosen.filter(({ id }) => rehearsals.some(({ backup }) => backup === id));
   results.changed = backups.length > 0;
-  return {
-    ...conclude(context, results, backups.length > 0 ? [host.session.machine] : [], "belt volume backups"),
-    backups,
-  };
+  return { ...conclude(context, results, [...machines], "belt volume backups"), backups, rehearsals };
 }

@@ -1,29 +1,26 @@
 import { quoteArgument } from "../../../util/process/shell.ts";
-import { incomingName } from "../volume-host.ts";
 import type { Restic, VolumeBackup } from "./restic.ts";
 
-/** Restores a backup into the incoming volume of a name, and compares each file with its checksums. A dump becomes the file `dump`. */
+/**
+ * Restores a backup into a stage, and compares each file with its checksums. Files become its `_data`, and a dump the file `dump`: in
+ * `_data` if that is wanted `asFile`, and otherwise beside it.
+ */
 export async function fetchBackup(
   restic: Restic,
   { id, volume, method }: VolumeBackup,
-  { name, labels }: { readonly name: string; readonly labels: Readonly<Record<string, string>> },
+  { stage, asFile }: { readonly stage: string; readonly asFile: boolean },
   signal: AbortSignal,
 ): Promise<void> {
-  const { host } = restic;
-  await host.install("restic", signal);
-  await host.receive(name, labels, signal); // refuses a volume of somebody else's
-  await host.remove(incomingName(name), signal);
+  await restic.host.install("restic", signal);
+  // A bind mount may be a single file.
+  const ofFiles = `one=restored/$(ls -A restored)
+if [ -d "$one" ]; then mv -T "$one" _data; else ${asFile ? "" : "rm -d _data; "}mv "$one" _data; fi`;
   const text = `set -e
-cd ${quoteArgument(await host.receive(name, labels, signal))}/..
+cd ${quoteArgument(stage)}
 sparse=$(command restic restore --help | grep -o -m 1 -e --sparse) || :
-restic restore --no-lock --no-cache --quiet --verify $sparse --target restored ${id}
-${method === "dump" ? "mv restored/dump _data/" : 'mv -T "restored/$(ls -A restored)" _data'}
+restic restore --no-lock --no-cache --quiet --verify $sparse --target restored ${id} || exit
+${method === "dump" ? `mv restored/dump ${asFile ? "_data/" : "."}` : ofFiles}
 rmdir restored
 sync -f .`;
-  try {
-    await restic.run({ title: `restore ${volume} from the backup ${id}`, text }, signal);
-  } catch (error) {
-    await host.remove(incomingName(name), signal).catch(() => {}); // the next try removes it
-    throw error;
-  }
+  await restic.run({ title: `restore ${volume} from the backup ${id}`, text }, signal);
 }

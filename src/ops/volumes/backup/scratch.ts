@@ -1,0 +1,54 @@
+/** Containers, volumes and folders that last as long as a piece of work, also if belt is killed. */
+import { emit, type LiveCluster } from "../../../core/context.ts";
+import { messageOf } from "../../../util/errors.ts";
+import { quoteCommand } from "../../../util/process/shell.ts";
+import { runJob, startJob } from "../job.ts";
+import type { VolumeHost } from "../volume-host.ts";
+
+const scratchLabel = "belt.scratch";
+
+/** The labels of a container or volume that {@link withScratch} removes. */
+export function scratchLabels(id: string): Readonly<Record<string, string>> {
+  return { [scratchLabel]: id, "belt.data": "disposable" };
+}
+
+/** Does the work, and then removes the folders, and all that has the {@link scratchLabels} of `id`. */
+export async function withScratch<T>(
+  context: LiveCluster,
+  host: VolumeHost,
+  { id, folders = [] }: { readonly id: string; readonly folders?: readonly string[] },
+  work: () => Promise<T>,
+): Promise<T> {
+  const steady = new AbortController().signal;
+  // After a crash of the machine, there are volumes that no job knows of.
+  const clean = `remove() {
+  for try in 1 2 3 4 5; do
+    docker ps -aq -f "label=${scratchLabel}=$1" | xargs -r docker rm -fv
+    docker volume ls -q -f "label=${scratchLabel}=$1" | xargs -r docker volume rm -f && return
+    sleep 1
+  done
+  return 1
+}
+clean() {
+  for id in $(docker volume ls -f label=${scratchLabel} --format '{{.Label "${scratchLabel}"}}'); do
+    grep -qsF -e "$id" /run/beltkit-job.*/script || remove "$id"
+  done
+  remove ${id} && ${quoteCommand(["rm", "-rf", "--one-file-system", "--", ...folders])}
+}`;
+  const { connection } = host.session;
+  const title = `remove the scratch data of ${id}`;
+  const armed = Promise.withResolvers<void>();
+  const text = `${clean}\ntrap 'clean; exit' TERM\nsay armed yes\nexec >/dev/null 2>&1\nsleep infinity & wait`;
+  const guard = startJob(context, connection, { title, text, onOutput: () => armed.resolve() }, steady);
+  await Promise.race([armed.promise, guard.ended]);
+  try {
+    return await work();
+  } finally {
+    // The guard has only a few seconds, which is too little for many files.
+    await runJob(context, connection, { title, text: `${clean}\nclean` }, steady).catch((error: unknown) =>
+      emit(context, { event: "note", message: messageOf(error) }),
+    );
+    guard.stop();
+    await guard.ended.catch(() => {}); // a lost connection ends it too
+  }
+}
