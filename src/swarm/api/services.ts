@@ -151,16 +151,17 @@ const listedSchema = z
     const { Spec: spec, PreviousSpec: previous, UpdateStatus, JobStatus } = item as Listed;
     const jobIteration = JobStatus?.JobIteration?.Index ?? 0;
     const job = jobOf(spec);
+    const owners = previous && isOwnersUpdate({ spec, previous }) && { isOwnersUpdate: true as const };
     if (job)
       return {
         ...service,
+        ...owners,
         isReplicated: false,
         isGlobal: false,
         update: "none",
         goal: goalOf({ spec: job, oneShot: spec, update: "", jobIteration }),
       };
-    const whole: SwarmService = { ...service, goal: goalOf({ spec, update: UpdateStatus?.State ?? "", jobIteration }) };
-    return previous && isOwnersUpdate({ spec, previous }) ? { ...whole, isOwnersUpdate: true } : whole;
+    return { ...service, ...owners, goal: goalOf({ spec, update: UpdateStatus?.State ?? "", jobIteration }) };
   });
 
 /** `GET /services/{id}` */
