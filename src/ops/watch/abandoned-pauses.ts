@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { ClusterContext } from "../../core/context.ts";
-import { mountsOf } from "../../core/data/mounts.ts";
+import { dataOf } from "../../core/data/backup-names.ts";
 import type { Managers } from "../../core/observe/managers.ts";
 import { swarmHolder } from "../../core/run/lock-state.ts";
 import { findLease } from "../../core/run/stack-lease.ts";
@@ -57,7 +57,7 @@ export class AbandonedPauses {
     const { name: service, halt, spec } = one;
     if (!(await endPause(managers, one, signal))) return;
     this.#reporter.event("repairs", `start ${service} again: the backup that stopped it no longer responds`);
-    const volumes = mountsOf(spec).map(({ source }) => source);
+    const volumes = dataOf(spec).map(({ name }) => name);
     const entry = { service, volumes, at: new Date(deps.clock.now()).toISOString() };
     await updateVolumeRecord(
       managers,

@@ -30,6 +30,7 @@ type Alerts = readonly (readonly [string, string])[];
 /** The watcher's backups of volumes and their verification. They take turns, because removing old backups needs the store for itself. */
 export class VolumeBackups {
   readonly job = new SideJob();
+  readonly #id: string;
   readonly #reporter: Reporter;
   #record: VolumeRecord | undefined;
   #failure: { readonly atMs: number; readonly text: string } | undefined;
@@ -40,7 +41,8 @@ export class VolumeBackups {
   /** Whether the record was read while no job could change it. */
   #isCurrent = false;
 
-  constructor(reporter: Reporter) {
+  constructor(id: string, reporter: Reporter) {
+    this.#id = id;
     this.#reporter = reporter;
   }
 
@@ -102,9 +104,24 @@ export class VolumeBackups {
     return texts.join("") || " None of its volumes has a backup.";
   }
 
-  /** Starts a backup or a verification, if one is due. */
-  startIfDue(context: ClusterContext, open: Open): void {
-    if (!this.#isCurrent) return;
+  /** Tells the other watchers that its job has ended. */
+  async signOff(manager: ManagerApi, signal: AbortSignal): Promise<void> {
+    if (this.job.ended || this.#record?.["atWork"] !== this.#id) return;
+    const change = ({ atWork }: VolumeRecord) => (atWork === this.#id ? { atWork: undefined } : {});
+    await updateVolumeRecord(manager, change, signal).catch(() => {}); // the next round tries again
+  }
+
+  /** Starts a backup or a verification, if one is due. `living` has the ids of the watchers. */
+  startIfDue(
+    context: ClusterContext,
+    {
+      manager,
+      living,
+      open,
+    }: { readonly manager: ManagerApi; readonly living: readonly string[]; readonly open: Open },
+  ): void {
+    // The upkeep may have passed to this watcher in the middle of another's backup.
+    if (!this.#isCurrent || living.some((id) => id !== this.#id && id === this.#record?.["atWork"])) return;
     const { clock } = context.deps;
     const waitMs = Math.min(context.spec.backup?.volumes?.everyMs ?? retryMs, retryMs);
     const backsUp = this.#isDue && !(this.#failure && clock.elapsed() - this.#failure.atMs < waitMs);
@@ -114,6 +131,7 @@ export class VolumeBackups {
     this.#wasBackupLast = !verifies;
     this.job.start(async (signal) => {
       try {
+        await updateVolumeRecord(manager, () => ({ atWork: this.#id }), signal);
         await withOwn(open, (own) => (verifies ? this.#verify(own, signal) : this.#backUp(own, signal)));
       } catch (error) {
         if (signal.aborted || error instanceof LockHeld) return;
@@ -139,7 +157,9 @@ export class VolumeBackups {
     const outcome = await run(context, signal, (held) => backUpVolumes(held, []));
     requirePassed(outcome);
     [this.#failure, this.#isDue] = [undefined, false];
-    this.#reporter.event("upkeep", `back up the volumes to ${outcome.store}: done`);
+    const { store, warnings = [] } = outcome;
+    const ending = warnings.length > 0 ? `ended with warnings: ${warnings.join("; ")}` : "done";
+    this.#reporter.event("upkeep", `back up the volumes to ${store}: ${ending}`);
   }
 
   async #verify(context: ClusterContext, signal: AbortSignal): Promise<void> {

@@ -134,7 +134,7 @@ export class Watcher implements AsyncDisposable {
     });
     this.#outbox = new Outbox(this.#id, this.#reporter);
     this.#repairer = new Repairer(this.#id, this.#reporter, this.#outbox);
-    this.#volumeBackups = new VolumeBackups(this.#reporter);
+    this.#volumeBackups = new VolumeBackups(this.#id, this.#reporter);
     this.#pauses = new AbandonedPauses(this.#reporter, options.once ?? false);
     this.#upkeep = new Upkeep(this.#reporter, options.backups);
   }
@@ -233,6 +233,7 @@ export class Watcher implements AsyncDisposable {
     if (this.#options.dryRun)
       return this.#reporter.state("repairs", repair && !hindrance ? [`would ${textOf(repair)}`] : []);
 
+    await this.#volumeBackups.signOff(manager, signal);
     if (repair) this.#upkeep.giveWay();
     const turn = { context, manager, faultsOf: this.#faultsOf };
     const looking = { ...turn, record: seen.record, watched, watcherId: this.#id, timers: this.#timers };
@@ -258,9 +259,11 @@ export class Watcher implements AsyncDisposable {
       open: () => this.#options.open(revision),
       isLastRound: this.#options.once ?? false,
     };
-    const doesUpkeep = livingWatchers(record, nowMs)[0] === this.#id;
+    const living = livingWatchers(record, nowMs);
+    const doesUpkeep = living[0] === this.#id;
     const news = await this.#upkeep.keepUp(context, doesUpkeep ? keeping : undefined, signal);
-    if (doesUpkeep && !repair && !this.#pauses.isAnyStopped) this.#volumeBackups.startIfDue(context, keeping.open);
+    if (doesUpkeep && !repair && !this.#pauses.isAnyStopped)
+      this.#volumeBackups.startIfDue(context, { manager, living, open: keeping.open });
     if (!repair && news.length === 0) return;
     const after = await this.#outbox.note(context, manager, () => ({ news }), signal);
     await this.#outbox.deliver(context, { manager, record: after }, signal);

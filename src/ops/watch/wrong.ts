@@ -33,7 +33,11 @@ export function movedServices(placements: Placements): readonly (readonly [strin
 const unalerted: readonly unknown[] = ["services.left-data", "backup.verify-failed", "backup.volumes-unset"];
 
 /** These share their fix with other findings, each of which needs an alert of its own. */
-const keyedBySubject: readonly unknown[] = ["backup.volumes-uncovered", "backup.volumes-shrunk"];
+const keyedBySubject: readonly unknown[] = [
+  "backup.volumes-uncovered",
+  "backup.volumes-pending",
+  "backup.volumes-shrunk",
+];
 
 function keyOf({ name, code, subject, fix, machines }: Condition): string {
   return `${name} ${digest(keyedBySubject.includes(code) ? [code, subject] : [fix, machines])}`;
@@ -59,8 +63,9 @@ export function wrongIn({ alerts, watched, due, lasting }: Decision, known: Know
   );
   const found = [...others, ...(listError ? [["provider", listError] as const] : [])];
   const subjects = new Set([...found.map(([key]) => key), ...lasting, ...known.lasting]);
+  const areBackupsUnknown = health.some(({ code, subject }) => code === "backup.unknown" && subject === "volumes");
   return {
     conditions: new Map([...explained, ...more, ...found.filter(([key]) => timers.ageMs(key) >= alertAfterMs)]),
-    lasts: (subject) => subjects.has(subject),
+    lasts: (subject) => subjects.has(subject) || (areBackupsUnknown && subject.startsWith("backup ")),
   };
 }

@@ -130,7 +130,10 @@ async function lockFor(
     const seen = await survey(context, signal);
     const { managers } = seen;
     const [leases] = await Promise.all([managers.configs.list(leaseLabel, signal), host.read(signal)]);
-    const users = servicesOn(seen, host, volumes);
+    const binds = ({ mounts, spec, tasks }: Mounter): boolean =>
+      mounts.some(({ kind, source }) => kind === "bind" && volumes.includes(source)) &&
+      (tasks.some(({ nodeId }) => nodeId === host.node?.id) || haltOf(spec)?.node === host.node?.hostname);
+    const users = [...servicesOn(seen, host, volumes), ...seen.services.filter(binds)];
     try {
       for (const name of new Set(users.map(({ spec }) => stackOf(spec)))) {
         const objects = leases.filter(({ labels }) => labels[stackLabel] === name);
