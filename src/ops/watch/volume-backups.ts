@@ -164,7 +164,10 @@ export class VolumeBackups {
 
   async #verify(context: ClusterContext, signal: AbortSignal): Promise<void> {
     const { verifyBackups } = await import("../volumes/backup/catalog.ts");
-    const verifying = run(context, signal, async (held) => recordVerification(held, {}, await verifyBackups(held, {})));
+    const verifying = run(context, signal, async (held) => {
+      await held.unlock();
+      return await recordVerification(held, {}, await verifyBackups(held, {}));
+    });
     const outcome = await verifying.catch(async (error: unknown) => {
       if (signal.aborted || isBeltError(error, "guard.lock")) throw error;
       const found = { atMs: context.deps.clock.now(), named: [], passed: [], errors: [messageOf(error)] };

@@ -27,7 +27,7 @@ async function providerAccounts({ spec, deps }: Described): Promise<ReadonlyMap<
 /** The services that a watcher uses, as far as their plug-ins name their variables. */
 async function accountsOf(context: Described): Promise<readonly Account[]> {
   const { spec, deps } = context;
-  const { everyMs, to = "", recipients = [] } = spec.backup ?? {};
+  const { everyMs, to = "", recipients = [], volumes } = spec.backup ?? {};
   const ofBackups = [
     ...(to.startsWith("s3://") ? [{ ...accountWith("S3"), what: "the bucket of the backups" }] : []),
     ...(recipients.length === 0 ? [{ what: "the backups", credentials: ["BELT_PASSPHRASE"], settings: [] }] : []),
@@ -36,7 +36,7 @@ async function accountsOf(context: Described): Promise<readonly Account[]> {
   return [
     ...[...(await providerAccounts(context)).values(), ofDns].flatMap((account) => account ?? []),
     ...(everyMs === undefined ? [] : ofBackups),
-    ...(spec.backup?.volumes?.everyMs === undefined ? [] : [storeAccount(context)]),
+    ...((volumes?.everyMs ?? volumes?.verifyEveryMs) === undefined ? [] : [storeAccount(context)]),
   ];
 }
 
@@ -154,7 +154,7 @@ function refuseUnfit(
   if (linked) refuse(`${linked.name} accepts only your personal SSH key, which is not copied to a watcher`, elsewhere);
   const { everyMs, to = "", volumes } = spec.backup ?? {};
   // Commands on this host would look for them in another folder of the same name.
-  if (volumes?.everyMs !== undefined && !/^(?:s3|sftp):/.test(volumes.to))
+  if (volumes && (volumes.everyMs ?? volumes.verifyEveryMs) !== undefined && !/^(?:s3|sftp):/.test(volumes.to))
     refuse(
       `volumes are backed up to a folder of this host, which a watcher on another machine cannot write to: ${volumes.to}`,
       "Name a bucket or an SFTP server in backup.volumes.to. Then run: belt up",
