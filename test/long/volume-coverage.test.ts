@@ -1,10 +1,9 @@
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { writeFile } from "node:fs/promises";
+import { open, writeFile } from "node:fs/promises";
 import { createServer, request } from "node:http";
 import path from "node:path";
 import { pipeline } from "node:stream";
-import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { leftovers, must, on, patiently, postgres, pushPostgres, startClient } from "../support/database.ts";
 import { openRig, type Rig } from "../support/rig.ts";
@@ -133,12 +132,8 @@ describe("a bucket", () => {
       const onward = request(`${s3.env.AWS_ENDPOINT_URL_S3}${url}`, { method, headers }, (answer) =>
         answer.pipe(reply.writeHead(answer.statusCode, answer.headers)),
       );
-      async function* paced(chunks) {
-        for await (const chunk of chunks) yield await delay(mood === "slow" ? chunk.length / 50 : 0, chunk);
-      }
       pipeline(
         asked,
-        paced,
         onward.on("error", () => reply.destroy()),
         () => {},
       );
@@ -159,12 +154,14 @@ describe("a bucket", () => {
     ).toMatchObject(stalled);
   });
 
-  it("that is slow gets its time", async () => {
+  it("behind a slow link gets its time", async () => {
     await use();
-    const ended = await pausing(() => {
-      mood = "slow";
-      return run("head -c 2200K /dev/urandom >/srv/data/pg/late");
-    });
+    // All fits into the socket's buffer, so restic itself is idle for 45 s.
+    await run("sysctl -w net.ipv4.tcp_wmem='4096 4194304 4194304'");
+    const link = (await run("ip route show default")).split(" ")[4];
+    const slow = `tc qdisc add dev ${link} root tbf rate 400kbit burst 16k latency 200ms`;
+    const ended = await pausing(() => run(`head -c 2200K /dev/urandom >/srv/data/pg/late; ${slow}`));
+    await run(`tc qdisc del dev ${link} root`);
     expect(ended).toMatchObject({ code: 0 });
   });
 
@@ -185,4 +182,18 @@ cut -d ' ' -f 1,2 /etc/ssh/ssh_host_ed25519_key.pub`);
   vi.stubEnv("BELT_SFTP_KEY", await run("cat /root/store"));
   await store(`to: "sftp://store@127.0.0.1/~/backups", hostKey: ${hostKey.trim()}`);
   expect(await pausing(() => run("touch /run/silent"))).toMatchObject(stalled);
+});
+
+it("starts the database again if a folder hangs", async () => {
+  await deploy({ "belt.backup": "stop" });
+  await store("to: ./hanging");
+  // Opening a named pipe blocks like a file on a lost server.
+  const pipe = path.resolve(rig.state, "../../hanging/keys", "0".repeat(64));
+  const ended = await pausing(async () => {
+    execFileSync("mkfifo", [pipe]);
+    await expect.poll(() => run("docker ps -qf name=shop_db"), patiently).toBe("");
+    await client.expectAllRows();
+    await (await open(pipe, "r+")).close();
+  });
+  expect(ended).toMatchObject(stalled);
 });

@@ -50,7 +50,7 @@ it.each([
   ["without a dump", specOf({ "belt.backup.load": "b" }, [volume])],
   ["cannot restore", specOf({ "belt.backup.dump": "a" }, [volume])],
   ["mounts no data", specOf({ ...dump, "belt.backup.path": "/date" }, [volume])],
-  ["several mounts", specOf(dump, [volume, { ...volume, Source: "b", Target: "/b" }])],
+  ["several mounts", specOf(dump, [volume, { ...bind("/disk/pg"), Target: "/b" }])],
   ["global service", specOf(stop, [volume], { Global: {} })],
   ["several nodes", specOf(stop, [volume], { Replicated: { Replicas: 2 } })],
   ["on the volume pg", specOf({}, [{ ...volume, VolumeOptions: { Labels: stop } }])],

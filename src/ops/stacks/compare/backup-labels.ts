@@ -50,7 +50,7 @@ export function idleBackupLabels(
       report(key, "has no effect without a dump command", `Set ${labels.dump}.`);
   if (dump && !load)
     report(labels.dump, "makes dumps that belt cannot restore", `Set ${labels.load} to a command that reads them.`);
-  if (dump && !dumped?.mount && (path !== undefined || targets.length > 0)) {
+  if (dump && (path === undefined ? targets.length > 1 : !dumped?.mount)) {
     const fix = targets.length > 0 ? `Set ${labels.path} to one of: ${targets.join(", ")}.` : "Remove it.";
     if (path === undefined) report(labels.dump, "could stand for several mounts", fix);
     else report(labels.path, `is ${path}, where it mounts no data`, fix);
