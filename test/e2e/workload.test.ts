@@ -148,7 +148,7 @@ describe("a volume", () => {
     await must(rig, "volume backup");
     const { backups } = await json("volume backups");
     expect(backups).toMatchObject([{ volume: "shop_data", node: "mg1" }]);
-    expect(await must(rig, "volume backup --dry-run")).toContain(`Delete the backup ${backups[0].id}`);
+    expect(await must(rig, "volume backup --dry-run")).not.toContain("Delete the backup"); // it is recent
     const env = { ...process.env, RESTIC_PASSWORD: await printed("volume key") };
     const dump = ["--no-cache", "-r", "backups/volumes", "dump", backups[0].id, "/_data/rows"];
     expect(execFileSync("restic", dump, { cwd, env, encoding: "utf8" })).toBe("first\n");

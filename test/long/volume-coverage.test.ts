@@ -91,6 +91,7 @@ it("dumps a database on a data disk, and keeps good backups from failed, collaps
   for (const _ of [1, 2]) expect(await must(rig, "volume backup")).toContain("has shrunk from");
   expect(await backups()).toHaveLength(4);
   const [accept] = /belt volume backup --accept-size \S+/.exec(await must(rig, "status --check", 6));
+  expect(await must(rig, `${accept} --dry-run`)).toContain("Delete the backup");
   expect(await must(rig, accept)).toContain("removed what keep");
   await must(rig, "status --check");
   await client.expectAllRows();
@@ -101,9 +102,7 @@ async function pausing(then: () => unknown) {
   const running = rig.start("volume", "backup", "--accept-size", "--json");
   await running.event((event) => event.event === "note" && event.message.startsWith("stopping"));
   await then();
-  const t0 = Date.now(); // TIMING
   const ended = await running.ended;
-  console.log("PAUSE", Date.now() - t0); // TIMING
   await client.expectAllRows();
   await expect.poll(() => run(leftovers), patiently).toBe("");
   return ended;

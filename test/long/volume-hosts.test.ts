@@ -40,7 +40,7 @@ groups:
   expect(await hosts.run(alpha, content())).toBe(before);
 
   await must(rig, "volume backup");
-  expect(await must(rig, "volume backup")).toContain("does not keep");
+  expect(await must(rig, "volume backup")).not.toContain("does not keep"); // the first is recent
   await must(rig, "volume restore data --as copy");
   expect(await hosts.run(alpha, content("copy"))).toBe(before);
   for (const machine of hosts.machines)

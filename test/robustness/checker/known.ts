@@ -10,8 +10,6 @@ interface KnownFault {
   readonly when: (entry: Entry, past: readonly Entry[], history: History) => unknown;
 }
 
-const during = (trouble: RegExp) => (entry: Entry) => entry.troubles.some((one) => trouble.test(one));
-
 /** Faults of belt that are not fixed yet. A run names them and goes on. The fix of a fault deletes its item. */
 const knownFaults: readonly KnownFault[] = [
   {
@@ -19,12 +17,6 @@ const knownFaults: readonly KnownFault[] = [
     what: /empty database|rows are missing/,
     when: (_, past, { world }) => world.data === "unpinned" && past.some(faultOf),
   },
-  {
-    name: "a failed dump counts as a backup",
-    what: /the restored backup lacks/,
-    when: (_, past) => during(/^dump fails/)(past.findLast((one) => succeeded(one, /^volume backup/))),
-  },
-  { name: "a silent store holds up a backup", what: /^belt volume backup did not end/, when: during(/^store stalls/) },
   {
     name: "each folder has its own list of operators",
     what: /logs in, although|has access, and is refused|up changed .*authorized_keys/,

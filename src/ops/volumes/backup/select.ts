@@ -28,8 +28,6 @@ import { roleOf, serviceIdOf, type VolumeHost } from "../volume-host.ts";
 import { isCovered, isExempt } from "./coverage.ts";
 import type { VolumeBackup } from "./restic.ts";
 
-export { backupLabels };
-
 /** A volume, a bind mount, or a dump that stands for neither. */
 export type Source = Pick<VolumeBackup, "aliases" | "hostPath" | "service" | "target" | "volume">;
 
@@ -240,7 +238,7 @@ export interface Method extends Source {
 }
 
 /** The running container of a service with a volume. */
-export function containerOf(host: VolumeHost, { service }: Mounter, volume: string): EngineContainer | undefined {
+function containerOf(host: VolumeHost, { service }: Mounter, volume: string): EngineContainer | undefined {
   return host.usersOf([volume]).find((one) => one.isRunning && serviceIdOf(one) === service.id);
 }
 
