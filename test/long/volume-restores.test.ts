@@ -157,7 +157,7 @@ it("--mounted restores folders on disks in place, names the rest, and goes on af
   await must(rig, "volume backup");
   expect(await must(rig, "volume verify")).toContain("1 of them only compared");
   await inTask("disk_web", `sh -c 'echo second | tee ${files} /whole/later'`);
-  await run(`rm -r /srv/data/pg; docker kill ${await taskOf("disk_db")}`);
+  await run(`mv /srv/data/pg /srv/data/gone; docker kill ${await taskOf("disk_db")}`);
 
   const said = await must(rig, "volume restore --mounted --replace", 3);
   expect(said).toContain("the volume disk_off of disk_off has no backup");

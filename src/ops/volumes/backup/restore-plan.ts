@@ -140,6 +140,11 @@ export async function planDeliveries(
   return { deliveries: deliveries.sort((a, b) => rank(a) - rank(b)), refused };
 }
 
+/** The command that restores a backup into a new volume, which no service stands in the way of. */
+export function besideCommand({ volume, id }: VolumeBackup, node: string): string {
+  return String(belt("volume restore", volume, "--backup", id, "--node", node, "--as", `restored-${id}`));
+}
+
 /** Says why backups are not restored. */
 export function noteSetbacks(context: ClusterContext, setbacks: readonly Setback[]): void {
   for (const { error } of setbacks)
@@ -274,16 +279,7 @@ async function check(
     const { name, backup, path, services: own } = placed;
     const plainName = name.replace(/[^\w.-]+/g, "-");
     const refuse = (why: string | false | undefined, advice = ""): void => {
-      const beside = belt(
-        "volume restore",
-        backup.volume,
-        "--backup",
-        backup.id,
-        "--node",
-        host.name,
-        "--as",
-        `${plainName}-${backup.id}`,
-      );
+      const beside = besideCommand(backup, host.name);
       const hint = `${advice && `${advice}\n`}To get ${backup.method === "dump" ? "the dump as a file" : "the files"} in a new volume: ${beside}`;
       if (why)
         throw new BeltError("guard.data", `cannot restore ${names.join(", ")} on ${host.name}: ${why}`, { hint });

@@ -1,6 +1,6 @@
 /** Restores backups in place: stages the data out of the clients' reach, stops the services, exchanges the data, and starts them. */
 import { type ClusterContext, emit } from "../../../core/context.ts";
-import { backupLabels } from "../../../core/data/backup-names.ts";
+import { backupLabels, dataOf } from "../../../core/data/backup-names.ts";
 import { guardLabelOf } from "../../../core/data/mounts.ts";
 import { conclude } from "../../../core/run/outcome.ts";
 import { RunResults } from "../../../core/run/results.ts";
@@ -19,6 +19,7 @@ import { loadDump, loadIsolated, runningContainer } from "./load.ts";
 import { isLoneDump, isOn, mountsWith, uses } from "./owners.ts";
 import { Restic, type VolumeBackup } from "./restic.ts";
 import {
+  besideCommand,
   type Delivery,
   type Item,
   isWaiting,
@@ -138,7 +139,7 @@ function refuseReplacing(volumes: readonly RestoredVolume[]): void {
       "guard.data",
       `the restore would replace the data in ${replaced.map(({ name, node }) => `${name} on ${node}`).join(", ")}`,
       {
-        hint: `To allow that, and keep the present data under another name, add --replace.\nTo restore into a new volume: ${belt("volume restore", first.backup.volume, "--backup", first.backup.id, "--node", first.node, "--as", `restored-${first.backup.id}`)}`,
+        hint: `To allow that, and keep the present data under another name, add --replace.\nTo restore into a new volume: ${besideCommand(first.backup, first.node)}`,
       },
     );
 }
@@ -215,20 +216,37 @@ async function loadStaged(
     });
   });
   emit(context, { event: "work-finished", work, effect: "changed" });
+  const staged = standIns.flatMap(({ mounts }) => mounts.map(({ target }) => target));
+  const others = dataOf(service.spec).flatMap(({ mount }) =>
+    mount && !staged.includes(mount.target) ? mount.target : [],
+  );
+  const message = `whatever the load wrote to ${others.join(", ")} is not kept, since that is not being restored`;
+  if (why === undefined && others.length > 0) emit(context, { event: "note", machine: host.name, message });
   return why;
 }
 
 /** Loads a dump that has no volume in the running task. The former data can only be kept as another dump. */
 async function loadAlone(
   { context, host }: Delivering,
-  { name, stage, loader: service }: OpenLoad,
+  { name, stage, backup, loader: service }: OpenLoad,
   signal: AbortSignal,
 ): Promise<void> {
   const container = await runningContainer(host, service, signal);
   const kept = oldName(`${service.name}-dump`, context.deps.clock.now());
   const dump = strictCommand(guardLabelOf(service.spec, backupLabels.dump) ?? "false");
   const text = `${quoteCommand(["docker", "exec", container, ...dump])} >${quoteArgument(stage)}/_data/dump && sync -f ${quoteArgument(stage)}`;
-  await runJob(context, host.session.connection, { title: `dump the present data of ${service.name}`, text }, signal);
+  await runJob(
+    context,
+    host.session.connection,
+    { title: `dump the present data of ${service.name}`, text },
+    signal,
+  ).catch((cause: unknown) => {
+    if (!isBeltError(cause, "volume.failed")) throw cause;
+    throw new BeltError("volume.failed", `${cause.message}. It could not be kept, so nothing was loaded`, {
+      hint: `To get the backup as a file in a new volume: ${besideCommand(backup, host.name)}`,
+      cause,
+    });
+  });
   await context.lock.assertHeld();
   const create = quoteCommand(["docker", "volume", "create", `--label=${copyLabels.replaced}=${name}`, kept]);
   const keep = `to=$(docker volume inspect -f '{{.Mountpoint}}' "$(${create})") && mv ${quoteArgument(stage)}/_data/dump "$to/"`;

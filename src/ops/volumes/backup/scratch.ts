@@ -37,16 +37,17 @@ clean() {
 }`;
   const { connection } = host.session;
   const title = `remove the scratch data of ${id}`;
+  const isClean = `/run/${id}.clean`;
   const armed = Promise.withResolvers<void>();
-  const text = `${clean}\ntrap 'clean; exit' TERM\nsay armed yes\nexec >/dev/null 2>&1\nsleep infinity & wait`;
+  const text = `${clean}\ntrap 'rm ${isClean} || clean; exit' TERM\nsay armed yes\nexec >/dev/null 2>&1\nsleep infinity & wait`;
   const guard = startJob(context, connection, { title, text, onOutput: () => armed.resolve() }, steady);
   await Promise.race([armed.promise, guard.ended]);
   try {
     return await work();
   } finally {
     // The guard has only a few seconds, which is too little for many files.
-    await runJob(context, connection, { title, text: `${clean}\nclean` }, steady).catch((error: unknown) =>
-      emit(context, { event: "note", message: messageOf(error) }),
+    await runJob(context, connection, { title, text: `${clean}\nclean && touch ${isClean}` }, steady).catch(
+      (error: unknown) => emit(context, { event: "note", message: messageOf(error) }),
     );
     guard.stop();
     await guard.ended.catch(() => {}); // a lost connection ends it too
