@@ -209,7 +209,7 @@ it("the throwaway task is cut off, needs no lock, and goes when belt is killed",
   expect(await inTrial("ls /")).not.toContain("docker.sock");
   await stack("ping -c 1 $$(cat /other/config) && cat >/data/rows");
   verifying.kill();
-  await expect.poll(() => run(`${scratch}; ${leftovers}`), { timeout: 40_000, interval: 1000 }).toBe("");
+  await expect.poll(() => run(`${scratch}; ${leftovers}`), patiently).toBe("");
   expect(await must(rig, "status --check")).not.toContain("belt-trial");
 
   // A load that needs another host still restores.

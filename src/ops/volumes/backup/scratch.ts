@@ -22,7 +22,7 @@ export async function withScratch<T>(
   const steady = new AbortController().signal;
   // After a crash of the machine, there are volumes that no job knows of.
   const clean = `remove() {
-  for try in 1 2 3 4 5; do
+  for try in $(seq 30); do
     docker ps -aq -f "label=${scratchLabel}=$1" | xargs -r docker rm -fv
     docker volume ls -q -f "label=${scratchLabel}=$1" | xargs -r docker volume rm -f && return
     sleep 1
@@ -39,13 +39,17 @@ clean() {
   const title = `remove the scratch data of ${id}`;
   const isClean = `/run/${id}.clean`;
   const armed = Promise.withResolvers<void>();
-  const text = `${clean}\ntrap 'rm ${isClean} || clean; exit' TERM\nsay armed yes\nexec >/dev/null 2>&1\nsleep infinity & wait`;
+  // A job is killed a few seconds after belt, so the removal needs a session of its own.
+  const text = `end() { rm ${isClean} || ${quoteCommand(["setsid", "sh", "-c", `${clean}\nclean`])}; exit; }
+trap end TERM
+say armed yes
+exec >/dev/null 2>&1
+sleep infinity & wait`;
   const guard = startJob(context, connection, { title, text, onOutput: () => armed.resolve() }, steady);
   await Promise.race([armed.promise, guard.ended]);
   try {
     return await work();
   } finally {
-    // The guard has only a few seconds, which is too little for many files.
     await runJob(context, connection, { title, text: `${clean}\nclean && touch ${isClean}` }, steady).catch(
       (error: unknown) => emit(context, { event: "note", message: messageOf(error) }),
     );
