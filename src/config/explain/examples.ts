@@ -71,6 +71,7 @@ export const examples: Readonly<Record<string, unknown>> = {
   "backup.volumes.endpoint": "https://s3.example.com",
   "backup.volumes.hostKey": "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIDDi0yRYxFnTNGcBNMsdIIu2CPm0EnJvMSpXUXbD3k1T",
   "backup.volumes.every": "6h",
+  "backup.volumes.verifyEvery": "24h",
   "backup.volumes.keep": "24h,7d,4w",
   "backup.recipients": ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"],
   "groups.NAME.machines": "node[1:5]",
