@@ -121,8 +121,8 @@ async function outdatedFiles({ id, folder, deps }: ClusterContext, backup: Backu
   return [
     ...operators.map(({ name, until }) => {
       const days = String(Math.ceil((Date.parse(until) - nowMs) / 86_400_000));
-      return `The access file of ${name} lacks the new machines. To make a new one: ${belt("access add", name, "--days", days)}`;
+      return `The access file of ${name} lacks the new machines. To make a new one: ${belt("access add", name, "--days", days, "--overwrite")}`;
     }),
-    `Exports from before the restore lack the new machines. To make a new one: ${belt("export", `${backup.name}.age`)}`,
+    `Exports from before the restore lack the new machines. To make a new one: ${belt("export", `${backup.name}-restored.age`)}`,
   ];
 }

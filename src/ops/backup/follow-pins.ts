@@ -16,7 +16,11 @@ import { ServiceGroup } from "../volumes/services.ts";
  */
 export async function followPins(
   context: LiveCluster,
-  { former, manager }: { readonly former: readonly SwarmNode[]; readonly manager: string },
+  {
+    former,
+    manager,
+    isCopy,
+  }: { readonly isCopy: boolean; readonly former: readonly SwarmNode[]; readonly manager: string },
   signal: AbortSignal,
 ): Promise<void> {
   const managers = await openSwarm(context, signal);
@@ -32,6 +36,8 @@ export async function followPins(
     const constraints = pinned.flatMap(({ spec }) => constraintsOf(spec)).filter((one) => !namesNode(one));
     const fitting = ready.filter((node) => isOpen(node) && constraints.every((one) => fits(one, node)));
     const successor = ready.find((node) => machineNameOf(node) === name);
+    // A pin to a node that was removed before the backup keeps its service from starting empty.
+    if (!old && name === manager && !isCopy && successor?.hostname === String(manager)) continue;
     const node =
       isNamed(name) && (old || name === hostname || (successor && fitting.includes(successor)))
         ? successor

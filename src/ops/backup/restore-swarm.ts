@@ -210,7 +210,8 @@ async function bringUpRest(
   }
   const former = swarm.nodes;
   const isUp = end.failures.length === 0;
-  if (isUp) await followPins(context, { former, manager: backup.swarm.machine }, signal);
+  if (isUp)
+    await followPins(context, { former, manager: backup.swarm.machine, isCopy: context.id !== backup.id }, signal);
   const data = isUp && mayHaveVolumeBackups(context, backup) ? await startWithData(context, backup, signal) : undefined;
   const watch = { ...watching, results: end, givenUp: new Set(lost), kept: backup.swarm.stored };
   if (end.failures.length === 0) await watchSwarm(context, watch, signal);

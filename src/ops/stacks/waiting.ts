@@ -28,9 +28,11 @@ export function waitingSpec(live: LiveStack, spec: RawObject): RawObject | undef
 
 /** The warning that some of these services stay stopped, if any do. */
 export function waitingWarnings(services: Iterable<LiveService>): readonly string[] {
-  const byCommand = Map.groupBy([...services].filter(waitOf), (one) => waitOf(one)?.command);
+  const all = [...services];
+  const order = all.some(({ spec }) => isMigration(spec)) ? ", and a migration that is due then runs last" : "";
+  const byCommand = Map.groupBy(all.filter(waitOf), (one) => waitOf(one)?.command);
   return [...byCommand].map(
     ([command, some]) =>
-      `no task of ${some.map(({ name }) => name).join(", ")} starts before its data is back: ${command}`,
+      `no task of ${some.map(({ name }) => name).join(", ")} starts before its data is back${order}: ${command}`,
   );
 }

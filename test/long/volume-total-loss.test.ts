@@ -1,0 +1,218 @@
+import { rm, writeFile } from "node:fs/promises";
+import path from "node:path";
+import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { must, on, patiently, postgres, pushPostgres } from "../support/database.ts";
+import { removeAtProvider } from "../support/remove-at-provider.ts";
+import { managersAndWorkers, openRig, type Rig, starts } from "../support/rig.ts";
+import { temporaryFolder } from "../support/temporary.ts";
+
+beforeAll(() => void vi.stubEnv("BELT_PASSPHRASE", "a passphrase that is long enough"));
+afterAll(() => void vi.unstubAllEnvs());
+
+const methods = {
+  stop: { "belt.backup": "stop" },
+  dump: {
+    "belt.backup.dump": "pg_dump --clean --if-exists postgres",
+    "belt.backup.load": "until pg_isready -q; do sleep 1; done; sleep 3; psql -q -v ON_ERROR_STOP=1",
+  },
+};
+const briefly = "--yes --steady 1s --verify 20s";
+const cwdOf = (rig: Rig) => path.resolve(rig.state, "../..");
+const idle = { image: postgres, command: "sleep 1d", stop_signal: "SIGKILL" };
+const at = (node: string) => ({ placement: { constraints: [`node.hostname == ${node}`] } });
+const nextIn = (said: string) => /^Next: (.*)\n/m.exec(said)[1];
+const running = async (rig: Rig, flags = "") =>
+  [...(await must(rig, `${flags}docker service ls`)).matchAll(/^\w+ +(\S+) +(?:replicated|global) +[1-9]/gm)].map(
+    ([, name]) => name,
+  );
+
+async function deploy(rig: Rig, name: string, stack: object): Promise<string> {
+  await writeFile(path.join(cwdOf(rig), `${name}.yml`), JSON.stringify({ version: "3.8", ...stack }));
+  return await must(rig, `stack deploy -c ${name}.yml ${name}`);
+}
+
+function shop(labels: object, release = "1") {
+  const client = { networks: ["net"], dns: "127.0.0.1", environment: { PGHOST: "db", PGPASSWORD: "root:x:0:" } };
+  const sql = `create table if not exists rows (n int); create table if not exists runs (n int); insert into runs values (${release})`;
+  return {
+    services: {
+      db: {
+        image: postgres,
+        environment: { POSTGRES_PASSWORD_FILE: "/etc/group", RELEASE: release },
+        volumes: ["pg:/var/lib/postgresql/data"],
+        networks: ["net"],
+        deploy: { endpoint_mode: "dnsrr", labels, ...at("node1") },
+      },
+      migrate: {
+        ...client,
+        image: postgres,
+        command: ["sh", "-c", `until psql -c '${sql}'; do sleep 1; done`],
+        depends_on: { db: { condition: "service_started" } },
+        deploy: { mode: "replicated-job", endpoint_mode: "dnsrr", ...at("node1") },
+      },
+      web: {
+        ...idle,
+        networks: ["net"],
+        deploy: { endpoint_mode: "dnsrr" },
+        depends_on: { migrate: { condition: "service_completed_successfully" } },
+      },
+      agent: { ...idle, networks: ["net"], deploy: { mode: "global", endpoint_mode: "dnsrr" } },
+    },
+    volumes: { pg: {} },
+    networks: { net: {} },
+  };
+}
+
+it.each(["stop", "dump"])(
+  "no client meets an empty database after the loss of cluster and laptop: %s",
+  async (method) => {
+    await using store = await temporaryFolder();
+    await using rig = await openRig(
+      `loss-${method}`,
+      `${managersAndWorkers(1)}backup: { to: ${store.path}, volumes: {} }\n`,
+    );
+    await must(rig, "up --yes");
+    await pushPostgres(rig);
+    await deploy(rig, "shop", shop(methods[method]));
+    // Each row's number is the count of the rows that the writer has found.
+    await on(
+      rig,
+      "mg1",
+      `docker service create -d --name writer --no-resolve-image --network shop_net --endpoint-mode dnsrr --dns 127.0.0.1 \\
+  --constraint node.role==manager -e PGHOST=db -e PGPASSWORD=root:x:0: ${postgres} sh -c '
+  while sleep 0.2; do
+    timeout 5 psql -qAtc "create table if not exists rows (n int); insert into rows select count(*) from rows returning n" 2>/dev/null
+  done'`,
+    );
+    const written = async () =>
+      (await on(rig, "mg1", "docker ps -qf name=writer | xargs -r docker logs"))
+        .split("\n")
+        .filter(Boolean)
+        .map(Number);
+    const sql = (query: string) => on(rig, "node1", `docker exec $(docker ps -qf name=shop_db) psql -Atc '${query}'`);
+    await expect.poll(async () => (await written()).length, patiently).toBeGreaterThan(5);
+    await must(rig, "access add anna --days 3");
+    await must(rig, "backup --yes"); // older than the first backup of the volumes
+    const last = (await written()).at(-1);
+    await must(rig, "volume backup");
+
+    await must(rig, `down ${rig.name} --yes`);
+    for (const lost of [rig.state, path.join(cwdOf(rig), "cluster.yml")])
+      await rm(lost, { recursive: true, force: true });
+    const said = await must(rig, `restore ${store.path} ${briefly}`);
+    expect(said).toContain(`The pushed image ${postgres} is missing on mg1,node1`);
+    await pushPostgres(rig);
+    await expect.poll(() => running(rig), patiently).toEqual(["writer"]);
+    expect(await must(rig, "status --check", 6)).toContain("shop_pg, for which shop_agent, shop_db, shop_web wait");
+    const backups = await must(rig, "volume backups --json");
+    expect(await must(rig, "volume backup", 4)).toContain("shop_db waits for its restore");
+    expect(await must(rig, "volume backups --json")).toBe(backups);
+    const release = method === "stop" ? "2" : "1";
+    expect(await deploy(rig, "shop", shop(methods[method], release))).toContain("starts before its data is back");
+    await must(rig, "service scale shop_web=2");
+    await must(rig, "service restart shop_db");
+    expect(await running(rig)).toEqual(["writer"]);
+    expect(await on(rig, "node1", "docker volume ls -q")).toBe("");
+
+    expect(nextIn(said)).toContain("volume restore --mounted --replace");
+    await must(rig, nextIn(said));
+    await expect.poll(async () => (await written()).length, patiently).toBeGreaterThan(5);
+    const since = await written();
+    expect(Math.min(...since)).toBeGreaterThan(last);
+    expect((await sql("select n from rows")).split("\n").map(Number)).toEqual(expect.arrayContaining(since));
+    await expect
+      .poll(() => must(rig, "docker service ls"), patiently)
+      .toMatch(/shop_agent +global +2\/2.*shop_web +replicated +2\/2/s);
+    await expect.poll(() => sql("select n from runs"), { timeout: 30_000 }).toBe(release === "2" ? "1\n2\n" : "1\n");
+    await must(rig, /access file of anna .*: (belt .*)/.exec(said)[1]);
+    await must(rig, /Exports .*: (belt .*)/.exec(said)[1]);
+  },
+  900_000,
+);
+
+/** Makes a service outside of any stack that adds a line to a file at each start. */
+const keeper = (name: string, mount: string, more = "") =>
+  `docker service create -d --name ${name} --no-resolve-image -u 0 --stop-signal KILL -l belt.backup=live ${more} \\
+  --mount ${mount},target=/data ${postgres} sh -c 'echo start >>/data/starts; sleep 1d'`;
+
+it("data on a surviving worker or disk, or without a backup, makes nothing wait", async () => {
+  await using store = await temporaryFolder();
+  await using rig = await openRig(
+    "loss-part",
+    `groups:
+  managers: { role: manager, machines: mg1 }
+  workers: { role: worker, machines: node1, disks: { data: { size: 1, mount: /srv/data } } }
+backup: { to: ${store.path}, volumes: {} }\n`,
+  );
+  await must(rig, "up --yes");
+  try {
+    await pushPostgres(rig);
+    const [manager, worker] = ["manager", "worker"].map((role) => `--constraint node.role==${role}`);
+    await on(rig, "mg1", keeper("disk", "type=bind,source=/srv/data", worker));
+    await on(rig, "mg1", keeper("kept", "source=kept", worker));
+    await on(rig, "mg1", keeper("lost", "source=lost", manager));
+    await expect.poll(() => running(rig), patiently).toHaveLength(3);
+    await must(rig, "volume backup");
+    await on(rig, "mg1", keeper("new", "source=new", worker));
+    await expect.poll(() => running(rig), patiently).toHaveLength(4);
+    await must(rig, "backup --yes");
+    const containers = await on(rig, "node1", "sync -f /srv/data; docker ps -q");
+
+    await removeAtProvider(cwdOf(rig), rig.name, "mg1");
+    expect(nextIn(await must(rig, `restore ${store.path} ${briefly}`))).toContain("volume restore lost --replace");
+    expect(await on(rig, "node1", "docker ps -q")).toBe(containers);
+
+    for (const name of ["mg1", "node1"]) await removeAtProvider(cwdOf(rig), rig.name, name);
+    const said = await must(rig, `restore ${store.path} ${briefly}`);
+    expect(said).toContain("new has no backup");
+    expect(nextIn(said)).toContain("volume restore kept lost --replace");
+    await pushPostgres(rig);
+    await expect.poll(() => running(rig), patiently).toEqual(["disk", "new"]);
+    expect(await on(rig, "node1", "cat /srv/data/starts")).toBe("start\nstart\n");
+  } finally {
+    await rig.belt("down", rig.name, "--yes", "--forget");
+    for (const { id } of JSON.parse((await rig.belt("disk", "ls", "--json")).stdout).disks)
+      await must(rig, `disk rm ${id} --yes`);
+  }
+}, 900_000);
+
+it("a locked single manager starts nothing when its restore is killed, and pins follow to another host", async () => {
+  await using store = await temporaryFolder();
+  const file = (name: string) =>
+    `swarm: { autolock: true }\ngroups: { all: { role: manager, machines: ${name} } }\nbackup: { to: ${store.path}, volumes: {} }\n`;
+  await using rig = await openRig("loss-one", file("mg1"));
+  await must(rig, "up --yes");
+  await pushPostgres(rig);
+  await on(
+    rig,
+    "mg1",
+    `${keeper("db", "source=db")}\n${keeper("cache", "source=cache")}\n${keeper("each", "source=each", "--mode global")}`,
+  );
+  await expect.poll(() => running(rig), patiently).toEqual(["cache", "db", "each"]);
+  await must(rig, "volume backup");
+  await must(rig, "volume restore db --replace"); // pins it
+  await must(rig, "backup --yes");
+
+  await using copy = await openRig("loss-copy", file("other1"));
+  const restore = `restore ${store.path} --onto cluster.yml ${briefly}`;
+  const first = copy.start(...restore.split(" "), "--json");
+  await first.event(starts("join", "other1"));
+  await on(
+    copy,
+    "other1",
+    "timeout 120 sh -c 'until [ -e /var/lib/docker/swarm/docker-state.json ]; do sleep 0.05; done'",
+  );
+  first.kill();
+  // Even a task without its image would create its volume.
+  expect(await on(copy, "other1", "sleep 25; docker volume ls -q")).toBe("");
+  const said = await must(copy, restore);
+  expect(said).toContain("pinned db to other1");
+  await pushPostgres(copy);
+  await must(copy, /without the data: (.*)/.exec(said)[1].replace("SERVICE", "cache"));
+  expect(await running(copy)).toEqual(["cache"]);
+  const [, rest] = /To finish it: (.*)/.exec(await must(copy, "status"));
+  expect(rest).toBe("belt volume restore db each --replace");
+  await must(copy, rest);
+  await expect.poll(() => running(copy), patiently).toEqual(["cache", "db", "each"]);
+  expect(await on(copy, "other1", "cd /var/lib/docker/volumes; grep -ch . */_data/starts")).toBe("1\n2\n2\n");
+}, 900_000);
