@@ -29,7 +29,7 @@ const typedPages = ["docs/recovery.md", "docs/backups.md"];
 
 it.each(typedPages)("%s: a test on real machines types each command as it stands there", (page) => {
   const tests = globSync("test/{long,e2e}/*.test.ts", { cwd: root }).map(textOf).join("\n");
-  const typed = [...tests.matchAll(/\btyped\(\s*rig,\s*"([^"]+)"/g)].map(([, command = ""]) => command);
+  const typed = [...tests.matchAll(/\btyped\(\s*\w+,\s*"([^"]+)"/g)].map(([, command = ""]) => command);
   const commands = commandsIn(textOf(page));
   expect(commands.length).toBeGreaterThan(10);
   expect(commands.filter((one) => !typed.some((line) => line === one || line.startsWith(`${one} `)))).toEqual([]);

@@ -5,6 +5,7 @@ import { must, on, patiently, postgres, pushPostgres } from "../support/database
 import { removeAtProvider } from "../support/remove-at-provider.ts";
 import { managersAndWorkers, openRig, type Rig, starts } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";
+import { typed } from "../support/typed.ts";
 
 beforeAll(() => void vi.stubEnv("BELT_PASSPHRASE", "a passphrase that is long enough"));
 afterAll(() => void vi.unstubAllEnvs());
@@ -208,7 +209,8 @@ it("a locked single manager starts nothing when its restore is killed, and pins 
   const said = await must(copy, restore);
   expect(said).toContain("pinned db to other1");
   await pushPostgres(copy);
-  await must(copy, /without the data: (.*)/.exec(said)[1].replace("SERVICE", "cache"));
+  expect(said).toContain("without the data: belt service restart SERVICE --allow-data-loss");
+  await typed(copy, "belt service restart SERVICE --allow-data-loss", { SERVICE: "cache" });
   expect(await running(copy)).toEqual(["cache"]);
   const [, rest] = /To finish it: (.*)/.exec(await must(copy, "status"));
   expect(rest).toBe("belt volume restore db each --replace");

@@ -4,10 +4,10 @@ import { describe, expect, it, vi } from "vitest";
 import { conclude } from "../../src/core/run/outcome.ts";
 import { RunResults } from "../../src/core/run/results.ts";
 import { watcherIdOf } from "../../src/core/shared/older-watchers.ts";
-import { takeBackup } from "../../src/ops/backup/take-backup.ts";
-import { verifyBackups } from "../../src/ops/volumes/backup/catalog.ts";
+import * as clusterBackup from "../../src/ops/backup/take-backup.ts";
+import * as catalog from "../../src/ops/volumes/backup/catalog.ts";
 import { whileStopped } from "../../src/ops/volumes/backup/pause.ts";
-import { backUpVolumes } from "../../src/ops/volumes/backup/take.ts";
+import * as take from "../../src/ops/volumes/backup/take.ts";
 import { updateVolumeRecord } from "../../src/ops/volumes/record.ts";
 import { servicesOn, survey } from "../../src/ops/volumes/survey.ts";
 import { haltedSpec } from "../../src/swarm/tasks/data-spec.ts";
@@ -19,9 +19,9 @@ import { convertInRealTime } from "../support/world/convert.ts";
 convertInRealTime();
 
 // The simulated hosts have no restic. The pause, the lock and the record are the real ones.
-vi.mock("../../src/ops/volumes/backup/take.ts", { spy: true });
-vi.mock("../../src/ops/volumes/backup/catalog.ts", { spy: true });
-vi.mock("../../src/ops/backup/take-backup.ts", { spy: true });
+const backUpVolumes = vi.spyOn(take, "backUpVolumes");
+const verifyBackups = vi.spyOn(catalog, "verifyBackups");
+const takeBackup = vi.spyOn(clusterBackup, "takeBackup");
 
 const { signal } = new AbortController();
 const groups = `groups:\n  managers: { role: manager, machines: mg1 }\n  workers: { role: worker, machines: "node[1:2]" }\n`;
@@ -40,7 +40,7 @@ async function open(backup = "") {
     deploy("shop", { volumes: ["pg:/data"], environment: { RELEASE }, deploy: { placement: { constraints } } });
   await deployShop("1");
   const copy = { minutes: 5, record: {}, outcome: {} };
-  vi.mocked(backUpVolumes).mockImplementation(async (held) => {
+  backUpVolumes.mockImplementation(async (held) => {
     const { context } = held;
     const at = new Date(cluster.nowMs()).toISOString();
     const { hosts, managers } = await survey(context, signal);
@@ -200,7 +200,7 @@ describe("work that has died", () => {
 
 it("repairs and alerts while a backup of the cluster hangs", async () => {
   await using cluster = await open("every: 1h, recipients: [age1x]");
-  vi.mocked(takeBackup).mockImplementation(({ deps }, _, inner) => deps.clock.sleep(3_600_000, inner));
+  takeBackup.mockImplementation(({ deps }, _, inner) => deps.clock.sleep(3_600_000, inner));
   await using _ = cluster.ann.watch();
   await cluster.minutes(1);
   cluster.destroy("node2");
@@ -211,7 +211,7 @@ it("repairs and alerts while a backup of the cluster hangs", async () => {
 
 it("alerts while its own work holds the lock", async () => {
   await using cluster = await open("volumes: { every: 24h }");
-  vi.mocked(backUpVolumes).mockImplementation(async ({ context, signal: inner }) => {
+  backUpVolumes.mockImplementation(async ({ context, signal: inner }) => {
     await survey(context, inner);
     await context.lock.assertHeld();
     await context.deps.clock.sleep(3_600_000, inner);
@@ -228,17 +228,15 @@ it.for(["reports", "throws"])(
   async (how) => {
     await using cluster = await open("volumes: { verifyEvery: 10m }");
     let error: BeltError | undefined;
-    vi.mocked(verifyBackups)
-      .mockClear()
-      .mockImplementation(async ({ context }, choice) => {
-        if (error && how === "throws") throw error;
-        const results = new RunResults(context);
-        if (error) results.report("node1", "volumes", error);
-        return {
-          ...conclude(context, results, [], ""),
-          backups: error ? [] : (choice.volumes ?? volumes).map((volume) => ({ volume })),
-        };
-      });
+    verifyBackups.mockClear().mockImplementation(async ({ context }, choice) => {
+      if (error && how === "throws") throw error;
+      const results = new RunResults(context);
+      if (error) results.report("node1", "volumes", error);
+      return {
+        ...conclude(context, results, [], ""),
+        backups: error ? [] : (choice.volumes ?? volumes).map((volume) => ({ volume })),
+      };
+    });
     const codes = async () =>
       (await cluster.bob.with(async (one) => one.health(await one.observe({ swarm: true }, signal), {}, signal)))
         .map(({ code }) => code)
