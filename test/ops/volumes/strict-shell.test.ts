@@ -83,3 +83,8 @@ describe.each(["dash", "bash", "busybox"].filter((one) => thisHost().hasProgram(
     });
   },
 );
+
+it.each(["eval 'false | cat'", "rows=`false | cat`"])("%s fails, or warns that it cannot be checked", (command) => {
+  const { status, stderr } = spawnSync("dash", strictCommand(command).slice(1), { encoding: "utf8" });
+  expect(status !== 0 || stderr.includes("cannot be checked")).toBe(true);
+});

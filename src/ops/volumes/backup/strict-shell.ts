@@ -19,6 +19,9 @@ export function strictCommand(command: string): readonly string[] {
 const hasPipefail = "(set -o pipefail) 2>/dev/null";
 const unchecked = `echo "${shellWarning}a pipeline in this command cannot be checked, so only its last part counts" >&2`;
 
+/** The rewriter does not look into `eval` and backticks. */
+const hidesPipeline = /(?:(?<![\w-])eval\s.*|`[^`]*)(?<!\|)\|(?!\|)/;
+
 function strictScript(command: string): string {
   const start = `if ${hasPipefail}; then set -o pipefail; fi`;
   try {
@@ -26,7 +29,8 @@ function strictScript(command: string): string {
     // The last line ends the reading: a daemon that the command has started may keep the pipe open.
     const verdict =
       'worst=0; while read -r code last; do [ $code = 0 ] || worst=$code; [ -z "$last" ] || exit $worst; done; exit 1';
-    return `${start}; { (${keepingGoing(body)} 9>&1 >&8 8>&-; echo $? last) | (${verdict}); } 8>&1`;
+    const hidden = hidesPipeline.test(command) ? `${hasPipefail} || ${unchecked}; ` : "";
+    return `${start}; ${hidden}{ (${keepingGoing(body)} 9>&1 >&8 8>&-; echo $? last) | (${verdict}); } 8>&1`;
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     return `${start}; ${command.includes("|") ? `${hasPipefail} || ${unchecked}` : ":"}\n${command}`;
