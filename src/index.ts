@@ -82,6 +82,7 @@ export type { VolumeBackupOptions, VolumeBackupOutcome, VolumeBackupPlan } from 
 export type { VolumeInfo, VolumeList } from "./ops/volumes/list.ts";
 export type { MovedVolumes } from "./ops/volumes/move/carry.ts";
 export type { VolumeMove, VolumeMoveOutcome, VolumeMovePlan } from "./ops/volumes/move/move.ts";
+export type { ServicePin } from "./ops/volumes/pin.ts";
 export type { NamedVolume } from "./ops/volumes/remove.ts";
 export type { WatchInstallOptions, WatchInstallPlan, WatchUnitOptions } from "./ops/watch/install/install.ts";
 export type { WatchReport } from "./ops/watch/reports.ts";

@@ -39,6 +39,8 @@ firewall:
 #   zone: example.com
 #   records: { "@": balancer, www: balancer }
 
+pinToData: true # a service with a volume waits for its node, instead of starting empty on another
+
 groups:
   managers:
     role: manager

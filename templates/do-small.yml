@@ -40,6 +40,8 @@ firewall:
 limits:
   maxHourlyPrice: 0.1 # US dollars, for all machines
 
+pinToData: true # a service with a volume waits for its node, instead of starting empty on another
+
 groups:
   managers:
     role: manager

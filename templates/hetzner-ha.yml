@@ -42,6 +42,8 @@ firewall:
 limits:
   maxHourlyPrice: 0.3 # euros, for all machines, without tax; enough for seven cpx22
 
+pinToData: true # a service with a volume waits for its node, instead of starting empty on another
+
 groups:
   managers:
     role: manager

@@ -17,6 +17,8 @@ firewall:
 #   groups: [workers]
 #   ports: [{ port: 8443, to: 443 }]
 
+pinToData: true # a service with a volume waits for its node, instead of starting empty on another
+
 groups:
   managers:
     role: manager

@@ -32,6 +32,8 @@ firewall:
 #   groups: [workers]
 #   ports: [80, 443]
 
+pinToData: true # a service with a volume waits for its node, instead of starting empty on another
+
 groups:
   managers:
     role: manager

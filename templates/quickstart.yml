@@ -10,6 +10,8 @@ provider: local # real machines on this host, by systemd-nspawn; needs root
 local:
   image: debian-13-docker # includes the engine; on debian-13, belt installs it
 
+pinToData: true # a service with a volume waits for its node, instead of starting empty on another
+
 groups:
   managers:
     role: manager

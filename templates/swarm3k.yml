@@ -31,6 +31,8 @@ limits:
   maxFailures: 200 # at this size some always fail, which must not stop the others
   maxHourlyPrice: 40 # US dollars, for all machines
 
+pinToData: true # a service with a volume waits for its node, instead of starting empty on another
+
 groups:
   managers:
     role: manager

@@ -2,6 +2,7 @@ import type { ClusterContext } from "../core/context.ts";
 import { underLock } from "../core/run/under-lock.ts";
 import type { InPlace } from "../ops/stacks/in-place.ts";
 import type { ServicesPlan, StackOptions } from "../ops/stacks/types.ts";
+import type { ServicePin } from "../ops/volumes/pin.ts";
 import type { Outcome } from "../state/result.ts";
 import { patience } from "./stacks.ts";
 
@@ -28,6 +29,12 @@ export interface Services {
     options: StackOptions,
     signal: AbortSignal,
   ): Promise<ServicesPlan>;
+  /**
+   * Runs a service on one machine's copy of its data from now on, and keeps the other copies.
+   *
+   * @throws BeltError `guard.data` before anything is done; `volume.failed`.
+   */
+  pin(pin: ServicePin, signal: AbortSignal): Promise<Outcome>;
 }
 
 /** The services of an open cluster. The operations are loaded at first use. */
@@ -61,6 +68,10 @@ export function servicesOn(context: ClusterContext): Services {
     restart: (names, options, signal) => apply({ kind: "restart", names }, options, signal),
     planRestart: (names, options, signal) => plan({ kind: "restart", names }, options, signal),
     scale: (replicas, options, signal) => apply({ kind: "scale", replicas }, options, signal),
+    pin: (pin, outer) =>
+      underLock(context, { command: "service pin", machines: [], signal: outer, patience }, async ({ signal }) =>
+        (await import("../ops/volumes/pin.ts")).pinService(context, pin, signal),
+      ),
     planScale: (replicas, options, signal) => plan({ kind: "scale", replicas }, options, signal),
   };
 }

@@ -169,6 +169,7 @@ export const program: readonly Entry[] = [
   { name: "stack template", heading: "Services", summary: "Print a stack file to start from", load: async () => (await import("./commands/stacks/template.ts")).stackTemplate },
   { name: "service restart", heading: "Services", summary: "Replace the tasks of services, and wait until they run", load: async () => (await import("./commands/stacks/services.ts")).serviceRestart },
   { name: "service scale", heading: "Services", summary: "Set the replicas of services, and wait until they run", load: async () => (await import("./commands/stacks/services.ts")).serviceScale },
+  { name: "service pin", heading: "Services", summary: "Keep a service on the node that has its data", load: async () => (await import("./commands/stacks/services.ts")).servicePin },
   { name: "rebalance", heading: "Services", summary: "Spread tasks evenly over the nodes", load: async () => (await import("./commands/swarm/services.ts")).rebalance },
   { name: "rollback", heading: "Services", summary: "Undo the last update of one service", load: async () => (await import("./commands/swarm/services.ts")).rollback },
   { name: "provider ls", heading: "Help", summary: "List the providers, including third-party ones", load: async () => (await import("./commands/tools/provider.ts")).providerLs },

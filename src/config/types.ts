@@ -207,6 +207,8 @@ export interface ClusterSpec {
   readonly hooks?: HooksSpec | undefined;
   /** Whether tasks may move without their local volumes. */
   readonly drain: { readonly how: "evacuate" | "at-once"; readonly localVolumes: "keep" | "move" };
+  /** Whether deploys pin services to the node with their data. */
+  readonly pinToData?: boolean | undefined;
   /** Whether tasks are spread evenly once new nodes have joined. */
   readonly rebalance?: "after-join" | undefined;
   /** What the file says of it; absent in the journal's copy. */

@@ -99,6 +99,7 @@ const schema = z.object({
       machines: z.array(z.string()).optional(),
     })
     .optional(),
+  pinToData: z.boolean().optional(),
   protect: z.boolean(),
   hasDisks: z.literal(true).optional(),
   groups: z.array(z.string()).default([]),

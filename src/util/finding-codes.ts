@@ -46,6 +46,8 @@ export type FindingCode =
   | `requirement.${"provider" | "unseen-machines" | "swarm" | "masked-unit"}`
   | `resources.${"billed" | "caveat"}`
   | `services.${"short" | "not-scheduled" | "overrun" | "unclear" | "crash-loop" | "left-data"}`
+  | `services.${"split-data" | "unpinned"}`
+  | `data.${"unpinned" | "several-copies"}`
   | `ssh.${"key-added" | "key-removed"}`
   | `stack.${"network-differs" | "volume-differs" | "network-name-taken" | "network-driver" | "subnet-overlap"}`
   | `stack.${"network-full" | "network-unused" | "content-differs" | "content-unknown" | "content-not-shared"}`

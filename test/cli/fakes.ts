@@ -325,6 +325,7 @@ export function fakeCluster(given: ClusterChange = {}): Cluster {
       planRestart: unscripted("services.planRestart"),
       scale: unscripted("services.scale"),
       planScale: unscripted("services.planScale"),
+      pin: unscripted("services.pin"),
       ...change.services,
     },
     watch: {

@@ -91,6 +91,7 @@ const lines = {
   "stack rollback": ["stack rollback shop", "app:2 → localhost:1/app:1"],
   "stack rm": ["stack rm shop", "- service shop_web"],
   "service restart": ["service restart shop_web", "Would restart shop_web"],
+  "service pin": ["service pin shop_web node1", "pin shop_web to node1"],
   "service scale": ["service scale shop_web=3", "deploy.replicas: 1 → 3"],
   rebalance: ["rebalance", "Nothing to move"],
   rollback: ["rollback shop_web", "Would undo the last update"],

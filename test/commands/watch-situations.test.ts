@@ -67,7 +67,7 @@ describe("a database whose node is away", () => {
     cluster.powerOff(home);
     await cluster.minutes(12);
     const moved = `db has moved to ${cluster.placesOf("db")[0]} without its data, which is on ${home}`;
-    const back = `To move it back: belt docker service update --constraint-add node.hostname==${hostnameOf(home)} db`;
+    const back = `Once ${home} takes tasks again, to move it back and keep both copies: belt service pin db ${home}`;
     expect(cluster.alerts.filter((one) => one.includes(moved))).toEqual([`begins: ${moved}. ${back}`]);
     cluster.serve("db", 1, { volume: "pgdata", constraints: [`node.hostname!=${hostnameOf(home)}`] });
     await cluster.minutes(3);

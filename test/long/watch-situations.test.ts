@@ -82,7 +82,7 @@ it("a database that Docker has moved returns as the alert says, and a node that 
   await sh(`belt docker node update --availability drain ${home}`);
   await alerted(/^free has moved to node\d without its data/);
   await sh(`belt docker node update --availability active ${home}`);
-  await sh(`${/To move it back: (.*)/.exec(cluster.alerts.join("\n"))[1]} --detach`);
+  await sh(/keep both copies: (.*)/.exec(cluster.alerts.join("\n"))[1]);
   await expect.poll(place, patiently).toBe(home);
   await alerted(/^resolved: free has moved/);
   await sh("belt docker service rm free");

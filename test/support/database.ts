@@ -20,14 +20,18 @@ export async function must(rig: Pick<Rig, "belt">, line: string, code = 0): Prom
   return said;
 }
 
-/** Deploys PostgreSQL on node1 as the stack `shop`, with the volumes `shop_pg` and `shop_files`. */
-export async function deployDatabase(rig: Rig, { labels = {}, release = "1" } = {}, code = 0): Promise<string> {
+/** Deploys PostgreSQL, by default on node1, as the stack `shop`, with the volumes `shop_pg` and `shop_files`. */
+export async function deployDatabase(
+  rig: Rig,
+  { labels = {}, release = "1", constraints = ["node.hostname == node1"] } = {},
+  code = 0,
+): Promise<string> {
   const db = {
     image: postgres,
     environment: { POSTGRES_PASSWORD_FILE: "/etc/group", RELEASE: release },
     volumes: ["pg:/var/lib/postgresql/data", "files:/files"],
     networks: ["net"],
-    deploy: { endpoint_mode: "dnsrr", labels, placement: { constraints: ["node.hostname == node1"] } },
+    deploy: { endpoint_mode: "dnsrr", labels, placement: { constraints } },
   };
   const stack = {
     version: "3.8",

@@ -40,6 +40,7 @@ export function toSpec(file: ClusterFile, blocks: ProviderBlocks, dns: DnsSpec |
     ...(dns && { dns }),
     ...(file.hooks && { hooks: hooksOf(file.hooks) }),
     drain: file.drain,
+    ...(file.pinToData && { pinToData: true }),
     rebalance: file.rebalance,
     ...rolloutsOf(file),
     ...(file.backup && { backup: backupOf(file.backup) }),

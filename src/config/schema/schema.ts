@@ -373,6 +373,12 @@ export const clusterFile = z.strictObject({
     ),
   limits: limits.prefault({}).describe("Limits on the number, price and failures of machines."),
   drain: drain.prefault({}).describe("How nodes are drained before they are removed or restarted."),
+  pinToData: z
+    .boolean()
+    .default(false)
+    .describe(
+      "Whether belt stack deploy pins each service that has one replica and a named volume, or a folder on a data disk, to the node with that data. While that node is down, the service waits instead of starting empty elsewhere.",
+    ),
   rebalance: z
     .enum(["after-join"])
     .optional()

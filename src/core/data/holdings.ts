@@ -21,11 +21,13 @@ export interface Holding {
   /** The volume's own {@link dataLabel}. */
   readonly label?: string | undefined;
   readonly users: readonly User[];
-  /** Whether it has no file at all; `undefined` if unknown, as the next two. */
+  /** Whether it has no file at all; `undefined` if unknown, as its size and times. */
   readonly isEmpty?: boolean | undefined;
   readonly bytes?: number | undefined;
-  /** When a file in it was last modified, by the machine's clock. */
+  /** By the machine's clock: when its folder was made, and when its newest and its oldest file were last modified. */
+  readonly createdMs?: number | undefined;
   readonly writtenMs?: number | undefined;
+  readonly oldestMs?: number | undefined;
   /** The mount point of the data disk that it is on, and with which it outlives the machine. */
   readonly disk?: string;
 }

@@ -104,7 +104,7 @@ for one in "$root"/containers/*/ "$root"/volumes/*/; do if [ -d "$one" ]; then s
 }
 
 /**
- * Tells by the number of each path its file system and data disk, whether it has a file, its size and its last write. Folders and sockets are no files. Whatever
+ * Tells by the number of each path its file system and data disk, whether it has a file, its size and its times. Folders and sockets are no files. Whatever
  * takes too long, such as a mount whose server is gone, is left untold.
  */
 const inspection = `
@@ -123,17 +123,18 @@ for path; do
   file=$(timeout -s KILL ${seconds.path} find -H "$path" \\( -type f -o -type l \\) -print -quit) && [ -z "$file" ] &&
     say "empty$n" yes || full="$full$n "
 done
-walk='find -H "$1" -printf "%k %n %y %Ts\\n" | awk "$2"'
-sum='{ kiB += $3 == "d" || $2 == 0 ? $1 : $1 / $2 } $3 != "d" && $4 > last { last = $4 } END { if (NR) printf "%.0f %.0f", kiB, last }'
+walk='find -H "$1" -printf "%k %n %y %Ts\\n" | awk -v n=$3 "$2"'
+sum='{ kiB += $3 == "d" || $2 == 0 ? $1 : $1 / $2 }
+$3 != "d" { if ($4 > last) last = $4; if (!files++ || $4 < first) first = $4 }
+END { if (NR) printf "belt.kiB%d=%.0f\\nbelt.written%d=%.0f\\nbelt.oldest%d=%.0f\\n", n, kiB, n, last, n, first }'
 n=0 end=$(($(date +%s) + budget))
 for path; do
   n=$((n + 1))
   case $full in *" $n "*) ;; *) continue ;; esac
   left=$((end - $(date +%s)))
   [ "$left" -gt 0 ] || break
-  size=$(timeout -s KILL $((left > ${seconds.path} ? ${seconds.path} : left)) sh -c "$walk" sh "$path" "$sum")
-  say "kiB$n" "\${size% *}"
-  say "written$n" "\${size#* }"
+  say "created$n" "$(timeout -s KILL 1 stat -L -c %W "$path")"
+  timeout -s KILL $((left > ${seconds.path} ? ${seconds.path} : left)) sh -c "$walk" sh "$path" "$sum" $n || :
 done`;
 
 /** Adds what only the file system can tell. The `fileSystem` of a path that does not exist is `missing`. */
@@ -153,13 +154,16 @@ export async function inspectFiles(
     if (holding.path === undefined) return holding;
     const reported = (key: string): string => field(fields, `${key}${numbers.get(holding.path ?? "")}`);
     const bytes = reported("kiB") === "" ? undefined : Number(reported("kiB")) * 1024;
+    const timeOf = (key: string): number | undefined => Number(reported(key)) * 1000 || undefined;
     const disk = reported("disk");
     return {
       ...holding,
       fileSystem: reported("type"),
       isEmpty: reported("empty") === "yes",
       bytes,
-      writtenMs: Number(reported("written")) * 1000 || undefined,
+      createdMs: timeOf("created"),
+      writtenMs: timeOf("written"),
+      oldestMs: timeOf("oldest"),
       ...(disk !== "" && followsDisk(holding, disk) && { disk }),
     };
   });

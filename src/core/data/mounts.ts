@@ -63,6 +63,11 @@ export function mountsOf(spec: RawObject): readonly SpecMount[] {
   });
 }
 
+/** Whether a mount has data that its service writes, and that its next task on that node finds again. */
+export function isKept({ kind, isLocal, isReadOnly, mayBeLost }: SpecMount): boolean {
+  return kind !== "anonymous" && isLocal && !isReadOnly && !mayBeLost;
+}
+
 /** A label for the guards, which users may put on the service or on its containers. */
 export function guardLabelOf(spec: RawObject, key: string): string | undefined {
   const value = objectAt(spec, "Labels")[key] ?? objectAt(containerOf(spec), "Labels")[key];

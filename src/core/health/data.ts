@@ -1,29 +1,22 @@
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { belt, type Finding, warning } from "../../util/finding.ts";
-import type { ClusterContext } from "../context.ts";
-import { keptMounts } from "../data/holdings.ts";
-import { movedIn, type Placements } from "../data/homes.ts";
+import type { Finding } from "../../util/finding.ts";
+import type { ClusterContext, EngineContext } from "../context.ts";
+import { keptMounts, mayKeepData } from "../data/holdings.ts";
 import type { Comparison } from "./damage.ts";
 import type { Picture } from "./picture.ts";
 import { unsetBackups } from "./volume-backups.ts";
 
-/** The services that Docker has started away from their data. Pure. */
-export function movedFindings(placements: Placements): readonly Finding[] {
-  return movedIn(placements).map(({ service: { name, goal }, from, to }) => {
-    const moved = `has moved to ${machineNameOf(to)} without its data, which is on ${machineNameOf(from)}`;
-    // The constraint would put all replicas on one volume.
-    if (goal.replicas > 1) return warning("services.left-data", name, `a task of ${name} ${moved}`);
-    const back = belt("docker service update --constraint-add", `node.hostname==${from.hostname}`, name);
-    return warning("services.left-data", name, `${name} ${moved}`, back.explained("To move it back: "));
-  });
-}
-
-/** Whether services are with their data. Pure. */
-export function dataFindings(context: Pick<ClusterContext, "spec" | "stale">, picture: Picture): readonly Finding[] {
-  const { judged, tasks } = picture.services;
-  const services = judged.map(({ service }) => service);
-  const moved = movedFindings({ services, history: [...tasks.values()].flat(), nodes: picture.observed.nodes ?? [] });
-  return [...moved, ...unsetBackups(context, services)];
+/** Whether services are with their data, and have the backups that their labels ask for. */
+export async function dataFindings(
+  context: EngineContext & Pick<ClusterContext, "spec" | "stale">,
+  picture: Picture,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  const services = picture.services.judged.map(({ service }) => service);
+  const strays = services.some(mayKeepData)
+    ? await (await import("./strays.ts")).strayFindings(context, picture, signal)
+    : [];
+  return [...strays, ...unsetBackups(context, services)];
 }
 
 /** The services with data whose task a node has evicted, and that started on another. The user may have copied the data there. Pure. */

@@ -1,17 +1,21 @@
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { crashLoopOf } from "../../swarm/tasks/crash-loop.ts";
 import type { Ending } from "../../swarm/tasks/endings.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { isShort, type Judged, unclearText, whyOverrun } from "../../swarm/tasks/judge.ts";
 import { listingTimeMs } from "../../swarm/tasks/listing-time.ts";
+import { isOpen } from "../../swarm/tasks/placement.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { messageOf } from "../../util/errors.ts";
-import { belt, type Finding, problem, unknown, warning } from "../../util/finding.ts";
+import { belt, type Command, type Finding, problem, unknown, warning } from "../../util/finding.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import type { EngineContext, SwarmContext } from "../context.ts";
 import { judgeServices } from "../observe/judge-services.ts";
 import { machinesIn, type Observed } from "../observe/observed.ts";
 import { readingDeadlineMs } from "../observe/query-swarm.ts";
 import { readOnce } from "../observe/shared-reads.ts";
+import { lostDataLabel } from "../plan/owned-labels.ts";
 
 /** The swarm's services, and the tasks that they were judged by. */
 export interface ServicesStatus {
@@ -72,10 +76,10 @@ export async function serviceFindings(
   const loops = judged.map((one) =>
     crashLoopOf(one, tasks.get(one.service.id) ?? [], nowMs).filter(({ state }) => state === "failed"),
   );
-  if (loops.every(({ length }) => length < loopFailures)) return judged.flatMap(findingsOf);
+  if (loops.every(({ length }) => length < loopFailures)) return judged.flatMap((one) => findingsOf(one, observed));
   const changeBefore = await (await import("./last-change.ts")).lastChanges(context, observed, signal);
   return judged.flatMap((one, index) => {
-    const [{ name, goal }, loop = [], found] = [one.service, loops[index], findingsOf(one)];
+    const [{ name, goal }, loop = [], found] = [one.service, loops[index], findingsOf(one, observed)];
     if (!loop[0] || loop.length < loopFailures || goal.isJob) return found;
     const change = changeBefore(name, loop[0]);
     const since = change === undefined ? "" : `; belt's last change before that: ${visibleLine(change)}`;
@@ -86,7 +90,7 @@ export async function serviceFindings(
   });
 }
 
-function findingsOf(judged: Judged): readonly Finding[] {
+function findingsOf(judged: Judged, { nodes = [] }: Observed): readonly Finding[] {
   const { service, ready, desired, reason, unclear, down } = judged;
   const { name } = service;
   const details = belt("docker service ps --no-trunc", name);
@@ -98,9 +102,31 @@ function findingsOf(judged: Judged): readonly Finding[] {
     return unclear.length > 0 ? [unknown("services.unclear", name, visibleLine(unclearText(name)), details)] : [];
   const what = visibleLine(`service ${name} runs ${ready} of ${desired} tasks: ${reason}`);
   if (judged.isOverlooked) return [problem("services.not-scheduled", name, what, belt("service restart", name))];
+  const { pinnedTo, haltedBy } = service.goal;
+  const homes = nodes.filter(({ hostname }) => hostname === pinnedTo);
+  if (pinnedTo && !haltedBy && !homes.some(isOpen)) return [awayFromHome(name, what, homes.at(-1) ?? pinnedTo)];
   // A task that failed would fail again; one that was only stopped needs no more than a start.
   const isStopped = down.length > 0 && down.every(({ error }) => error === "");
   const mayLeaveData = service.constraints.length === 0 && service.mounts?.some(({ type }) => type === "volume");
   const start = belt("docker service update --force --detach", name);
   return [problem("services.short", name, what, isStopped && !mayLeaveData ? start : details)];
+}
+
+/** The stack's files do not show a pin, so Docker's words about constraints would explain nothing. */
+function awayFromHome(service: string, what: string, home: SwarmNode | string): Finding {
+  const name = typeof home === "string" ? visibleLine(home) : machineNameOf(home);
+  const short = (state: string, fix: Command): Finding =>
+    problem("services.short", service, `${what}; it is pinned to its data on ${name}, which ${state}`, fix);
+  if (typeof home === "string")
+    return short(
+      "has left the swarm",
+      belt("volume backups").explained(
+        "Restore that data on another node, or start without it (see belt service pin --help). To find a backup: ",
+      ),
+    );
+  if (home.labels[lostDataLabel] !== undefined)
+    return short("has lost that data", belt("volume backups").explained("To find a backup: "));
+  return home.status === "ready"
+    ? short("takes no tasks", belt("swarm activate", name))
+    : short("is down", belt("doctor"));
 }

@@ -22,7 +22,7 @@ export const addedKeys: readonly (readonly string[])[] = [
     "watch.notify.heartbeat",
     "watch.prune",
   ],
-  ["backup.volumes.verifyEvery"],
+  ["backup.volumes.verifyEvery", "pinToData"],
 ];
 
 /** What a watcher of this program can read. The version number would not tell: builds between two releases share one. */

@@ -44,7 +44,11 @@ export async function healthOf(
   { allDisks = false, visit, picture }: HealthReading & { readonly picture: Promise<Picture> },
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
-  const [faults, { services }] = await Promise.all([diagnose(context, observed, [], signal), picture]);
+  const [faults, { services }, data] = await Promise.all([
+    diagnose(context, observed, [], signal),
+    picture,
+    picture.then((seen) => dataFindings(context, seen, signal)),
+  ]);
   const history = [...services.tasks.values()].flat();
   const disks = await diskFindingsOf(context, observed, { history: allDisks ? undefined : history, visit }, signal);
   // A node whose disks cannot be read has a fault that the swarm does not see.
@@ -62,7 +66,7 @@ export async function healthOf(
     ...unfinished(observed, context.journal.state),
     ...found,
     ...(await serviceFindings(context, await picture, signal)),
-    ...dataFindings(context, await picture),
+    ...data,
     ...diskFindings,
     ...judgeExpiries(expiries, context.deps.clock.now()),
     ...(await keyFindings(context, observed)),

@@ -10,6 +10,7 @@ import { Disks } from "./compare/disks.ts";
 import { findingText } from "./compare/finding.ts";
 import { convertStack, requireStackName } from "./compose/convert.ts";
 import { desiredStack } from "./desired.ts";
+import { withPins } from "./pins.ts";
 import { diffOf, planStack, type StackPlan } from "./plan.ts";
 import { nodesRunning, sampler } from "./sample.ts";
 import { selectServices } from "./select.ts";
@@ -67,12 +68,13 @@ async function prepare(
   const { managers, disks, before, nodesOf, live: own } = await lookup;
   const desired = await desiredStack(context, { stack, converted, live: own, managers }, signal);
   const live = await withConfigs(managers, { live: own, services: desired.services, stored: desired.stored }, signal);
+  const plan = planStack(live, { ...desired, unselected }, () => stack.prune === true, nodesOf);
   return {
     managers,
     disks,
     before,
     keepExisting: stack.keepExisting,
-    plan: planStack(live, { ...desired, unselected }, () => stack.prune === true, nodesOf),
+    plan: await withPins(context, { plan, managers, disks, before }, signal),
   };
 }
 

@@ -15,7 +15,7 @@ import {
   stackLabel,
   valueAt,
 } from "../../swarm/stacks/spec.ts";
-import { pinnedLike, refuseHalted } from "../../swarm/tasks/data-spec.ts";
+import { pinnedLike, pinnedSpec, refuseHalted, unpinnedSpec } from "../../swarm/tasks/data-spec.ts";
 import { hidingCredentials } from "../../util/credentials.ts";
 import { BeltError } from "../../util/errors.ts";
 import { claimsOf, inRounds, newClaims, refusedPort, sharedClaims, toleratesWriters } from "./claims.ts";
@@ -52,6 +52,7 @@ const builtIn = /^(?:host|bridge|none|default|nat)$/;
  * Compares a stack with what it should be. Pure.
  *
  * @param mayRemove whether a service that is not desired goes.
+ * @param pins by service, the host name of its new pin; `undefined` ends its pin.
  * @throws BeltError `usage.invalid` for what the swarm would refuse halfway.
  */
 export function planStack(
@@ -59,10 +60,15 @@ export function planStack(
   asWritten: Desired,
   mayRemove: (service: string) => boolean,
   nodesOf: StackPlan["nodesOf"] = () => [],
+  pins: ReadonlyMap<string, string | undefined> = new Map(),
 ): StackPlan {
   const inSwarm = (spec: RawObject): RawObject => live.services.get(nameOf(spec))?.spec ?? {};
   for (const spec of asWritten.services) if (!waitFor(live, spec)) refuseHalted(inSwarm(spec));
-  const desired = { ...asWritten, services: asWritten.services.map((spec) => pinnedLike(spec, inSwarm(spec))) };
+  const pinned = (spec: RawObject): RawObject => {
+    const node = pins.get(nameOf(spec));
+    return node ? pinnedSpec(unpinnedSpec(spec), node) : pinnedLike(spec, pins.has(nameOf(spec)) ? {} : inSwarm(spec));
+  };
+  const desired = { ...asWritten, services: asWritten.services.map(pinned) };
   const names = new Set(desired.services.map(nameOf));
   const left = [...live.services.values()].filter(({ name }) => !names.has(name));
   const kept = left.filter(({ name }) => !mayRemove(name));

@@ -12,6 +12,7 @@ import { type Applying, applyStack, isSame } from "./apply.ts";
 import type { Comparing } from "./compare/compare.ts";
 import { isSettled } from "./converge.ts";
 import { type Consent, diffWithWarnings, findStack } from "./deploy.ts";
+import { withPins } from "./pins.ts";
 import { diffOf, planStack } from "./plan.ts";
 import { downIn, originOf } from "./releases.ts";
 import type { Sample } from "./sample.ts";
@@ -90,7 +91,13 @@ async function prepare(
     });
   const other = to === undefined && otherWayBack(live, target);
   if (other) emit(context, { event: "note", message: other });
-  return { managers, disks, before, plan, restores: target.number };
+  return {
+    managers,
+    disks,
+    before,
+    plan: await withPins(context, { plan, managers, disks, before }, signal),
+    restores: target.number,
+  };
 }
 
 /** The fix names the revision: without it, the next rollback would only undo the removal. */
@@ -200,12 +207,13 @@ function releaseBefore(newest: Revision, live: LiveStack): Revision | undefined 
   // What was found running is the release before it, if it was only scaled.
   const scaled = originOf(newest, revisions).by === "" ? unscaled : (content: Specs) => content;
   // A rollback has left the migrations as they were, which does not make it another release than the one that it restored.
-  const compared = (content: Specs): Specs => scaled(newest.restores === undefined ? content : unmigrated(content));
+  const compared = (content: Specs): Specs =>
+    scaled(newest.restores === undefined ? { services: content.services.map(unpinnedSpec) } : comparable(content));
   const current = compared(contentOf(newest));
   return revisions.find((one) => isRelease(one, live) && !isSame(compared(contentOf(one)), current));
 }
 
-/** Without what no rollback undoes: the migrations, and the pins of moved volumes. */
+/** Without what no rollback undoes: the migrations, and the pins. */
 function comparable(specs: Specs): Specs {
   return { services: unmigrated(specs).services.map(unpinnedSpec) };
 }

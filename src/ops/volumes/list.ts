@@ -15,6 +15,8 @@ export interface VolumeInfo {
   readonly storage: string;
   /** `null` if it is not on the machine's disk, or could not be measured within seconds. */
   readonly bytes: number | null;
+  /** When a file in it was last modified, in ISO 8601; `null` without a size or a file. */
+  readonly lastWrite?: string | null;
   /** The services and the plain containers that use this copy. */
   readonly services: readonly string[];
   readonly containers: readonly string[];
@@ -45,7 +47,7 @@ export async function listVolumes(context: LiveCluster, signal: AbortSignal): Pr
     const inspected = await inspectFiles(host.session.connection, holdings, true, signal);
     return host.volumes.map((volume, index): VolumeInfo => {
       const { name, driver, labels } = volume;
-      const { fileSystem = "", bytes, isEmpty, users = [] } = inspected[index] ?? {};
+      const { fileSystem = "", bytes, writtenMs, isEmpty, users = [] } = inspected[index] ?? {};
       const role = roleOf(volume);
       const storage = driver === "local" && notOnDisk.includes(fileSystem) ? fileSystem : driver;
       const others = seen.hosts.filter((one) => one !== host && one.get(name));
@@ -60,6 +62,7 @@ export async function listVolumes(context: LiveCluster, signal: AbortSignal): Pr
         role,
         storage,
         bytes: role === "marker" ? null : isEmpty ? 0 : (bytes ?? null),
+        lastWrite: writtenMs ? new Date(writtenMs).toISOString() : null,
         services:
           role === "marker" ? [] : [...new Set([...servicesOn(seen, host, [name]), ...ofTasks].map((one) => one.name))],
         containers: host.usersOf([name]).flatMap((one) => (serviceIdOf(one) === undefined ? one.name : [])),

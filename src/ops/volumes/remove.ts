@@ -1,11 +1,12 @@
 import type { LiveCluster } from "../../core/context.ts";
+import { emit } from "../../core/context.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { hostOf, noSuchVolume, refuseMoving, type Survey, servicesOn, survey } from "./survey.ts";
-import { serviceIdOf } from "./volume-host.ts";
+import { copyLabels, describeAll, serviceIdOf } from "./volume-host.ts";
 
 /** One volume; `node` is needed only if several machines have that name. */
 export interface NamedVolume {
@@ -13,14 +14,27 @@ export interface NamedVolume {
   readonly node?: string | undefined;
 }
 
-/** Finds the machine of each volume. Throws what {@link removeVolumes} would refuse. */
+/** Finds the machine of each volume, and describes it beside its other copies. Throws what {@link removeVolumes} would refuse. */
 export async function planRemoval(
   context: LiveCluster,
   volumes: readonly NamedVolume[],
   signal: AbortSignal,
 ): Promise<readonly NamedVolume[]> {
   const seen = await survey(context, signal);
-  return volumes.map((volume) => ({ name: volume.name, node: unusedOn(seen, volume) }));
+  const named = volumes.map((volume) => ({ name: volume.name, node: unusedOn(seen, volume) }));
+  for (const { name, node } of named) {
+    const host = hostOf(seen, node);
+    const original = Object.values(copyLabels).flatMap((label) => host.get(name)?.labels[label] ?? [])[0] ?? name;
+    const others = seen.hosts.filter(
+      (one) => one.get(original) && !named.some((going) => going.node === one.name && going.name === original),
+    );
+    const [own, staying] = await Promise.all([host.describe(name, signal), describeAll(others, original, signal)]);
+    emit(context, {
+      event: "note",
+      message: `to be deleted: ${own}; ${staying ? `stays: ${staying}` : "no other copy was found"}`,
+    });
+  }
+  return named;
 }
 
 /** Deletes volumes that nothing uses, with their files. @throws BeltError `guard.data` before the first. */

@@ -1,6 +1,8 @@
 import { z } from "zod";
 import { type LiveCluster, reach } from "../../core/context.ts";
-import { locationOf, movedLabel } from "../../core/data/holdings.ts";
+import { type Holding, holdingsOf, locationOf, movedLabel } from "../../core/data/holdings.ts";
+import { inspectFiles } from "../../core/data/local-volumes.ts";
+import { describeCopy } from "../../core/data/twins.ts";
 import { installTools } from "../../core/hosts/packages/install-tools.ts";
 import { field, mustRunScript } from "../../core/hosts/steps/script.ts";
 import { usualRoot } from "../../core/hosts/swarm-state.ts";
@@ -25,6 +27,9 @@ export const copyLabels = {
   /** What a restore has replaced, or a move that went back: it may be nowhere else. */
   replaced: "belt.replaced-copy",
 } as const;
+
+/** The label of a volume that a move has made. Its value is the name of the old copy that it was made from. */
+export const originLabel = "belt.copied-from";
 
 /** `volume` is the users' own; `marker` has the name of a volume that was moved away, and cannot be mounted. */
 export type VolumeRole = "volume" | "marker" | keyof typeof copyLabels;
@@ -131,6 +136,18 @@ export class VolumeHost {
     return { bytes: Number(field(fields, "kiB")) * 1024, files: Number(field(fields, "files")) };
   }
 
+  /** A volume with its size and times, as far as they can be read within seconds. */
+  async inspect(name: string, signal: AbortSignal): Promise<Holding | undefined> {
+    const own = holdingsOf({ ...this, services: [], mayHaveRun: () => false }).filter((one) => one.name === name);
+    return this.get(name) && (await inspectFiles(this.session.connection, own, true, signal))[0];
+  }
+
+  /** A volume with its node, size and last write, as text. */
+  async describe(name: string, signal: AbortSignal): Promise<string> {
+    const holding = await this.inspect(name, signal);
+    return holding ? describeCopy(holding, this.name) : `${name} on ${this.name} (no files)`;
+  }
+
   /** What is free where volumes are. */
   async free(signal: AbortSignal): Promise<Room> {
     const { rootFolder = usualRoot } = await this.session.engine.info(signal);
@@ -196,7 +213,10 @@ export class VolumeHost {
       throw new BeltError("guard.data", `${this.name} has a volume ${found.name} that belt did not make`, {
         hint: "belt needs that name for the copy. Remove that volume, or choose another node.",
       });
-    await this.#create({ Name: incomingName(name), Labels: { ...labels, [copyLabels.incoming]: name } }, signal);
+    await this.#create(
+      { Name: incomingName(name), Labels: { ...labels, [originLabel]: undefined, [copyLabels.incoming]: name } },
+      signal,
+    );
     return this.pathOf(incomingName(name));
   }
 
@@ -273,4 +293,9 @@ sync "\${1%/*}" "\${2%/*}"`;
         await this.#context.deps.clock.sleep(100, signal);
       }
   }
+}
+
+/** The first few of these machines' volumes of one name, each with its size and last write. */
+export async function describeAll(hosts: readonly VolumeHost[], name: string, signal: AbortSignal): Promise<string> {
+  return (await Promise.all(hosts.slice(0, 8).map((host) => host.describe(name, signal)))).join(", ");
 }

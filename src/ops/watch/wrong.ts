@@ -1,5 +1,5 @@
 import type { Placements } from "../../core/data/homes.ts";
-import { movedFindings } from "../../core/health/data.ts";
+import { movedFindings } from "../../core/data/twins.ts";
 import { digest } from "../../util/digest.ts";
 import { type FindingReport, findingLine } from "../../util/finding.ts";
 import type { Condition } from "../doctor/condition.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { haltOf } from "../tasks/data-spec.ts";
+import { haltOf, pinOf } from "../tasks/data-spec.ts";
 import type { ServiceGoal } from "../tasks/evidence.ts";
 import { isObject } from "../tasks/previous-spec.ts";
 import { labels, nanosecondsPerMillisecond, text } from "./values.ts";
@@ -51,6 +51,7 @@ export function goalOf({
     return stated === "server" || stated === "one-shot" ? stated : "unstated";
   };
   const halt = haltOf(isObject(oneShot) ? oneShot : { Labels, Mode, TaskTemplate });
+  const pin = pinOf({ Labels, TaskTemplate });
   return {
     isGlobal,
     isJob,
@@ -63,6 +64,7 @@ export function goalOf({
     ...(EndpointSpec?.Ports?.length ? { hasPorts: true } : {}),
     ...(UpdateConfig?.Monitor ? { monitorMs: UpdateConfig.Monitor / nanosecondsPerMillisecond } : {}),
     isOptional: isGlobal && Boolean(Labels["belt.optional"]),
+    ...(pin && { pinnedTo: pin.node }),
     ...(halt && { haltedBy: halt.command }),
     ...(halt && Replicated && { replicas: halt.replicas }),
     ...(halt?.lacks && { awaits: [...new Set(halt.lacks.map(({ name }) => name))] }),

@@ -176,3 +176,8 @@ const specsSchema = z
       previous: PreviousSpec ?? undefined,
     }),
   );
+
+/** The service that a spec would create. */
+export function serviceOfSpec(spec: RawObject): SwarmService {
+  return listedSchema.parse({ ID: `new ${spec["Name"]}`, Spec: spec });
+}

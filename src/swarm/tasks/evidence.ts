@@ -21,6 +21,8 @@ export interface ServiceGoal {
   readonly monitorMs?: number;
   /** Whether it is global and may have no node. */
   readonly isOptional: boolean;
+  /** The host name of the node to which belt has pinned it. */
+  readonly pinnedTo?: string;
   /** The command that has stopped its tasks to work on their volumes, and that starts them again. */
   readonly haltedBy?: string;
   /** Set while it waits after a restore of the swarm: the names of the backups that it lacks; none if it only waits for its stack. */

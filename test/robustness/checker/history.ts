@@ -18,6 +18,7 @@ export interface World {
   readonly managers: number;
   readonly balancers: number;
   /** Where the database has its volume. */
+  /** `unpinned`: the stack file names no node, and `pinToData` is set. */
   readonly data: "pinned" | "unpinned" | "disk";
   readonly backup: "stop" | "dump";
   readonly features: readonly string[];

@@ -1,5 +1,5 @@
 import type { Entry, History } from "./history.ts";
-import { attempted, faultOf, succeeded } from "./model.ts";
+import { attempted, succeeded } from "./model.ts";
 import type { Violation } from "./rules.ts";
 
 interface KnownFault {
@@ -12,11 +12,6 @@ interface KnownFault {
 
 /** Faults of belt that are not fixed yet. A run names them and goes on. The fix of a fault deletes its item. */
 const knownFaults: readonly KnownFault[] = [
-  {
-    name: "a service leaves its data without a word",
-    what: /empty database|rows are missing/,
-    when: (_, past, { world }) => world.data === "unpinned" && past.some(faultOf),
-  },
   {
     name: "each folder has its own list of operators",
     what: /logs in, although|has access, and is refused|up changed .*authorized_keys/,

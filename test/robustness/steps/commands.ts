@@ -24,6 +24,7 @@ export const commands: Readonly<Record<string, readonly string[]>> = {
   ],
   data: [
     "volume move shop_data {worker} --timeout 1m",
+    "service pin shop_db {worker} --timeout 1m",
     "volume backup",
     "volume rm shop_data --node {worker}",
     "evacuate {database} --copy-volumes --timeout 1m",

@@ -21,6 +21,7 @@ export function clusterFile(world: World, { file, hosts }, { host, imagePort, s3
     ...file,
     host: { hooks: { beforeJoin } },
     swarm: having("autolock", { autolock: true }),
+    pinToData: world.data === "unpinned" || undefined,
     rollout: { hold: "8s" },
     backup: { to: bucket, volumes: { endpoint: s3Url, keep: "24h,7d" } },
     watch: having("watcher", { restartAfter: "20s", notify: { webhook: `${url}/alert` } }),

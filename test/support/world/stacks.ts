@@ -37,8 +37,8 @@ export function stacksIn(world: InWorld) {
           for (const { Type, Source: Name, VolumeOptions: { Labels, DriverConfig } = Object() } of mounts) {
             const { volumes = [], paths } = changed[name];
             if (Type !== "volume" || volumes.some((one) => Object(one).Name === Name)) continue;
-            const { Name: Driver = "local", Options } = DriverConfig ?? {};
-            const volume = { Name, Driver, Options, Labels, Mountpoint: volumePath(Name) };
+            const { Name: driver, Options } = DriverConfig ?? {};
+            const volume = { Name, Driver: driver || "local", Options, Labels, Mountpoint: volumePath(Name) };
             const filled = { ...paths, [volumePath(Name)]: { kiB: 2048 } };
             changed[name] = { ...changed[name], volumes: [...volumes, volume], paths: filled };
           }

@@ -71,7 +71,13 @@ export interface WorldMachine extends Host {
   readonly paths?: Readonly<
     Record<
       string,
-      { readonly type?: string; readonly disk?: string; readonly kiB?: number | "slow"; readonly written?: number }
+      {
+        readonly type?: string;
+        readonly disk?: string;
+        readonly kiB?: number | "slow";
+        readonly written?: number;
+        readonly created?: number;
+      }
     >
   >;
 }

@@ -36,12 +36,11 @@ export function filesOn(world: World, name: string, script: string): Record<stri
   const ofTasks = Object.fromEntries(mounted(world, name).map((one) => [volumePath(one), { kiB: 1024 }]));
   const paths: World["machines"][string]["paths"] = { ...systemPaths, ...ofTasks, ...world.machines[name]?.paths };
   const fields = asked.flatMap((path, index) => {
-    const { type = "ext4", kiB, disk = "", written = 1_700_000_000 } = paths[path] ?? { type: "missing" };
+    const { type = "ext4", kiB, disk = "", written = 1_700_000_000, created = 0 } = paths[path] ?? { type: "missing" };
     const content = kiB === undefined ? ["empty", "yes"] : ["kiB", kiB === "slow" ? "" : String(kiB)];
-    return [["type", type], ["disk", disk], ["written", String(written)], content].map(([key, value]) => [
-      `${key}${index + 1}`,
-      value,
-    ]);
+    return [["type", type], ["disk", disk], ["written", String(written)], ["created", String(created)], content].map(
+      ([key, value]) => [`${key}${index + 1}`, value],
+    );
   });
   return Object.fromEntries(fields);
 }

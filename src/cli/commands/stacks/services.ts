@@ -3,11 +3,13 @@ import type { ServicesPlan } from "../../../ops/stacks/types.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
 import { dryRun } from "../../arguments/options.ts";
+import { parseDuration } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { notesTo, openCluster } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
+import { perform } from "../../perform.ts";
 import { diffLines } from "./stacks.ts";
 import { waiting, waitOf, waitOptions } from "./waiting.ts";
 
@@ -63,6 +65,38 @@ export const serviceScale: CliCommand = {
       done: `Scaled ${each("to")}${warned()}`,
       unchanged: `Nothing changed: ${each("is already scaled to")}`,
       next: `belt ps ${Object.keys(replicas).join(" ")}`,
+    }));
+  },
+};
+
+/** Ties a service to the node with its data. */
+export const servicePin: CliCommand = {
+  usage: "<service> <node>",
+  details:
+    "Runs the service on the data that this node has, and keeps it there through later deploys with belt. Services that share its volumes come along. Nothing is copied or deleted: a copy on another node stays as it is. belt refuses a node that lacks the service's data.",
+  options: [
+    dryRun,
+    { flags: "--timeout <duration>", summary: "How long the service may take to run there (default: 5m)" },
+    { flags: "--allow-data-loss", summary: "Start the service on a node that lacks its data" },
+  ],
+  examples: [
+    ["belt service pin shop_db node1", "Take a database back to the volume that it has left"],
+    ["belt service pin shop_db node2 --allow-data-loss", "Start empty, after its node was lost"],
+  ],
+  seeAlso: [["belt volume move VOLUME NODE", "To take the data along"]],
+  json: "lines",
+  run: async (call, context) => {
+    const [service = "", node = ""] = call.args;
+    const timeoutMs = parseDuration(call.text("--timeout") ?? "5m", "--timeout");
+    wouldDo(context, `pin ${service} to ${node}`);
+    return await perform(context, async ({ services }) => ({
+      outcome: await services.pin(
+        { service, node, timeoutMs, allowDataLoss: call.flag("--allow-data-loss") },
+        context.signal,
+      ),
+      done: `Pinned ${service} to ${node}`,
+      unchanged: `Nothing changed: ${service} is already pinned to ${node}`,
+      next: "belt volume ls",
     }));
   },
 };

@@ -27,10 +27,12 @@ export const volumeLs: CliCommand = {
       one.bytes === null ? (one.role === "marker" || one.storage !== "local" ? "-" : "?") : bytesText(one.bytes),
       [...one.services, ...one.containers].join(", ") || "-",
       one.lastBackup ? `${ageText(context.io.clock.now() - Date.parse(one.lastBackup))} ago` : "-",
+      one.lastWrite ? `${ageText(Math.max(0, context.io.clock.now() - Date.parse(one.lastWrite)))} ago` : "-",
       remarksOn(one),
     ]);
     if (context.globals.json) printJson(context, { cluster: cluster.name, ...list });
-    else if (rows.length > 0) printTable(context, ["VOLUME", "NODE", "SIZE", "USED BY", "BACKUP", "NOTE"], rows);
+    else if (rows.length > 0)
+      printTable(context, ["VOLUME", "NODE", "SIZE", "USED BY", "BACKUP", "WRITTEN", "NOTE"], rows);
     else if (list.unknown.length === 0) say(context, "There are no volumes.");
     for (const command of list.unfinished) say(context, visibleLine(`Running or interrupted: ${command}`));
     for (const { name, why } of list.unknown)

@@ -56,6 +56,7 @@ export function hostsFileText({ name, hosts, managers, jump, leftOut = [], setti
     ...(jump === undefined ? [] : [`ssh: { jump: ${scalar(jump)} }`]),
     ...(hosts.length > usualMostMachines ? [`limits: { maxMachines: ${hosts.length} }`] : []),
     ...settings,
+    "pinToData: true",
     "groups:",
     ...group("managers", "manager"),
     ...group("workers", "worker"),

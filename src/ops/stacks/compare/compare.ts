@@ -2,6 +2,7 @@ import type { LiveCluster } from "../../../core/context.ts";
 import { mountsOf } from "../../../core/data/mounts.ts";
 import type { OpenSwarm } from "../../../core/observe/open-swarm.ts";
 import { constraintsOf } from "../../../swarm/stacks/spec.ts";
+import { forAll } from "../../../util/async/concurrency.ts";
 import type { Finding } from "../../../util/finding.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
 import { isExpected, misfitsOf } from "../fit.ts";
@@ -19,6 +20,7 @@ import { takenHostPorts, unappliedPlacement } from "./room.ts";
 import { compareStored } from "./stored.ts";
 import { subjectsOf } from "./subject.ts";
 import { disturbedWork } from "./under-way.ts";
+import { unpinnedData } from "./unpinned.ts";
 import { compareVolumes, hasSettings } from "./volumes.ts";
 import { secondWriters } from "./writers.ts";
 
@@ -43,7 +45,13 @@ export async function compareStack(
   const { nodes } = managers.observed;
   const subjects = subjectsOf(plan, nodes, before);
   const mayMove = comparing.allowDataLoss === true || context.spec.drain.localVolumes === "move";
-  const [volumes, left, ports, misfits, images] = await Promise.all([
+  const tasksOf = (name: string) => before.tasks.get(plan.live.services.get(name)?.id ?? "") ?? [];
+  const unguarded = context.spec.drain.localVolumes === "move" || plan.isInPlace;
+  const [unpinned, volumes, left, ports, misfits, images] = await Promise.all([
+    forAll(
+      unguarded ? [] : subjects,
+      async (one) => (await unpinnedData(one, { cluster: context.spec, nodes, disks, tasks: tasksOf(one.name) })) ?? [],
+    ),
     compareVolumes(subjects, nodes, disks),
     dataLeftBehind({ plan, subjects, nodes, disks, mayMove }),
     takenHostPorts(
@@ -59,13 +67,21 @@ export async function compareStack(
     missingImages(context, { plan, managers, subjects }, signal),
   ]);
   const placement = subjects.flatMap((subject) => {
-    const tasks = before.tasks.get(plan.live.services.get(subject.name)?.id ?? "") ?? [];
-    const running = tasks.filter(({ state, desiredState }) => state === "running" && desiredState === "running");
+    const running = tasksOf(subject.name).filter(
+      ({ state, desiredState }) => state === "running" && desiredState === "running",
+    );
     return unappliedPlacement(subject, ({ id }) => running.filter(({ nodeId }) => nodeId === id).length);
   });
   const all = [
     ...[compareNetworks(plan), compareStored(plan), volumes],
-    ...[left, secondWriters(plan, subjects), disturbedWork(plan, subjects, before), ports, placement, disks.unknown()],
+    ...[
+      oneForEach(unpinned.flat(), left),
+      secondWriters(plan, subjects),
+      disturbedWork(plan, subjects, before),
+      ports,
+      placement,
+      disks.unknown(),
+    ],
     subjects.flatMap(updateGap),
     subjects.flatMap((subject) => idleBackupLabels(context.spec, subject)),
   ].flat();
@@ -77,6 +93,19 @@ export async function compareStack(
     message: visibleLine(one.message),
     fix: typeof one.fix === "string" ? visibleLine(one.fix) : one.fix,
   }));
+}
+
+/** One finding on where each service starts: that it has left its data, or else that this deploy may move it, or else that a fault could. */
+function oneForEach(unpinned: readonly Finding[], left: readonly Finding[]): readonly Finding[] {
+  const kept = unpinned.filter(
+    ({ code, subject }) =>
+      code !== "data.unpinned" ||
+      !left.some((one) => one.subject === subject && /^data\.m(?:ay-move|oved-away)$/.test(one.code)),
+  );
+  return [
+    ...kept,
+    ...left.filter(({ code, subject }) => code !== "data.may-move" || kept.every((one) => one.subject !== subject)),
+  ];
 }
 
 /** A rollback restores what it can, and `--grace` is for what the nodes get later. Only its own flag waives the data guard. */

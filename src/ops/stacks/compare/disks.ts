@@ -43,13 +43,23 @@ export class Disks {
   }
 
   /** Those of the paths that a node does not have. */
-  missing(node: SwarmNode, paths: readonly string[]): Promise<readonly string[] | undefined> {
+  async missing(node: SwarmNode, paths: readonly string[]): Promise<readonly string[] | undefined> {
+    const binds = paths.map((path): Holding => ({ kind: "bind", name: path, path, fileSystem: "", users: [] }));
+    const seen = await this.inspect(node, binds, false);
+    return seen?.filter(({ fileSystem }) => fileSystem === "missing").map(({ name }) => name);
+  }
+
+  /** What a node's file system tells of these volumes and folders. */
+  inspect(node: SwarmNode, holdings: readonly Holding[], measures: boolean): Promise<readonly Holding[] | undefined> {
     return this.#ask(node, async (machine) => {
       const connection = await this.#context.sessions.connect(machine, answerDeadlineMs, this.#signal);
-      const binds = paths.map((path): Holding => ({ kind: "bind", name: path, path, fileSystem: "", users: [] }));
-      const seen = await inspectFiles(connection, binds, false, this.#signal);
-      return seen.filter(({ fileSystem }) => fileSystem === "missing").map(({ name }) => name);
+      return await inspectFiles(connection, holdings, measures, this.#signal);
     });
+  }
+
+  /** Whether a question to a node has gone unanswered. */
+  isSilent(node: SwarmNode): boolean {
+    return this.#silent.has(node);
   }
 
   /** Those of a node's volumes and bind mounts that hold data; with their sizes if `measures`. */

@@ -55,7 +55,8 @@ export async function takenHostPorts(setting: Setting, signal: AbortSignal): Pro
   return (await Promise.all(found)).flat();
 }
 
-function runsForGood(spec: RawObject): boolean {
+/** Whether a service is neither a job nor a one-shot. */
+export function runsForGood(spec: RawObject): boolean {
   return !modeOf(spec).endsWith("Job") && valueAt(spec, "TaskTemplate", "RestartPolicy", "Condition") !== "none";
 }
 

@@ -1,4 +1,5 @@
 /** Carries a move out, from whichever stage it is in. At every moment one copy is whole, and at most one has the volume's name. */
+
 import { emit, type LiveCluster } from "../../../core/context.ts";
 import { field } from "../../../core/hosts/steps/script.ts";
 import { BeltError, isBeltError, messageOf } from "../../../util/errors.ts";
@@ -7,7 +8,7 @@ import { runJob } from "../job.ts";
 import { type Move, moveCommand, updateVolumeRecord } from "../record.ts";
 import { ServiceGroup } from "../services.ts";
 import { hostOf, type Survey } from "../survey.ts";
-import { copyLabels, incomingName, oldName, type VolumeHost } from "../volume-host.ts";
+import { copyLabels, incomingName, oldName, originLabel, type VolumeHost } from "../volume-host.ts";
 import type { Load } from "./check.ts";
 import { Copier } from "./rsync.ts";
 
@@ -131,7 +132,12 @@ export class Mover {
     if (this.#move.stage === "copying") await this.#copyOrStay(target, signal);
     if (this.#move.stage === "switching") {
       for (const name of volumes)
-        await target.rename(incomingName(name), name, { [copyLabels.incoming]: undefined }, signal);
+        await target.rename(
+          incomingName(name),
+          name,
+          { [copyLabels.incoming]: undefined, [originLabel]: oldName(name, this.#move.atMs) },
+          signal,
+        );
     }
     for (const name of volumes) target.pathOf(name); // a successor of the machine has none of them
     await this.#record({ stage: "starting" }, signal);

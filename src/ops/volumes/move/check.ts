@@ -2,6 +2,7 @@
 
 import { type Holding, holdingsOf, isData, keepsData, locationOf, titleOf } from "../../../core/data/holdings.ts";
 import { inspectFiles } from "../../../core/data/local-volumes.ts";
+import { describeCopy } from "../../../core/data/twins.ts";
 import { usualRoot } from "../../../core/hosts/swarm-state.ts";
 import { refuseHalted } from "../../../swarm/tasks/data-spec.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
@@ -110,11 +111,7 @@ export async function obstacleAt(
     if (fixed) return found(fixed);
     if (to.usersOf([name]).some(({ isRunning }) => isRunning))
       return found(`a task on ${to.name} runs with a volume ${name} of its own`);
-    if ((await to.measure([name], signal)).files > 0)
-      return found(
-        `${to.name} has a volume ${name} with data`,
-        `If that copy is not needed: ${belt("volume rm", name, "--node", to.name)}`,
-      );
+    if ((await to.measure([name], signal)).files > 0) return await twinObstacle(load, to, name, signal);
   }
   const paths = services.flatMap(({ mounts }) =>
     mounts.flatMap(({ hostPath }) => (hostPath?.includes("{{") ? [] : (hostPath ?? []))),
@@ -147,4 +144,28 @@ export async function obstacleAt(
   const needed = (key: keyof Room): number => all.reduce((sum, { size }) => sum + size[key], -arrived[key]);
   const lack = lackOfRoom(to.name, { bytes: needed("bytes"), files: needed("files") }, free);
   return lack ? found(lack, `Choose another node, or make room there: ${belt("prune", to.name)}`) : undefined;
+}
+
+/** A volume that is in the way may be the original, from which the services have strayed. Only a younger one is offered for removal. */
+async function twinObstacle(
+  { from, services: [service] }: Load,
+  to: VolumeHost,
+  name: string,
+  signal: AbortSignal,
+): Promise<Finding> {
+  const [own, twin] = await Promise.all([from.inspect(name, signal), to.inspect(name, signal)]);
+  const both = [twin && describeCopy(twin, to.name), own && describeCopy(own, from.name)].join(", beside ");
+  const isYounger = twin?.isEmpty || (own?.createdMs && twin?.createdMs && twin.createdMs >= own.createdMs);
+  const fix = isYounger
+    ? belt("volume rm", name, "--node", to.name).explained(`If the copy on ${to.name} is not needed: `)
+    : service &&
+      belt("service pin", service.name, to.name).explained(
+        `The copy on ${to.name} may be the original. To run on it, and keep both: `,
+      );
+  return problem(
+    "data.unfit-target",
+    to.name,
+    `${to.name} has a volume ${name} with data: ${both}`,
+    fix ?? "Choose another node.",
+  );
 }

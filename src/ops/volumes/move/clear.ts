@@ -1,18 +1,21 @@
 /** `--copy-volumes`: moves the volumes off machines that are removed or evacuated. The data guard then checks what is left. */
+
 import { emit, type LiveCluster } from "../../../core/context.ts";
-import { describeHolding } from "../../../core/data/holdings.ts";
+import { describeHolding, type Holding } from "../../../core/data/holdings.ts";
+import { describeCopy } from "../../../core/data/twins.ts";
 import type { Overrides } from "../../../core/run/overrides.ts";
 import { fitsOn } from "../../../swarm/stacks/spec.ts";
 import { unpinnedSpec } from "../../../swarm/tasks/data-spec.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
+import { isSameSpec } from "../../../swarm/tasks/previous-spec.ts";
 import { forAll } from "../../../util/async/concurrency.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { dataAtRisk, type Leaving } from "../../drain/data-guard.ts";
 import type { Move } from "../record.ts";
 import { usualStartMs } from "../services.ts";
-import { hostOf, type Survey, survey } from "../survey.ts";
-import { copyLabels, roleOf, type VolumeHost } from "../volume-host.ts";
-import { Mover, moveOf } from "./carry.ts";
+import { hostOf, type Survey, servicesOn, survey } from "../survey.ts";
+import { copyLabels, originLabel, roleOf, type VolumeHost } from "../volume-host.ts";
+import { type MovedVolumes, Mover, moveOf } from "./carry.ts";
 import { type Load, loadOf, obstacleAt } from "./check.ts";
 
 /** Machines that leave, and whether data that is no volume may be lost. */
@@ -32,7 +35,7 @@ export async function checkClearing(
   const seen = await survey(context, signal);
   const begun = begunOn(seen, clearing);
   if (begun.length > 0) return begun;
-  const loads = await loadsOn(context, seen, clearing, signal);
+  const { loads } = await loadsOn(context, seen, clearing, signal);
   if (!clearing.othersCome) await assign(context, seen, { loads, clearing }, signal);
   return loads.map(({ volumes, from, services }) => ({
     volumes,
@@ -46,28 +49,78 @@ export async function clearVolumes(context: LiveCluster, clearing: Clearing, sig
   if (clearing.targets.length === 0) return;
   let seen = await survey(context, signal);
   const begun = begunOn(seen, clearing);
-  for (const move of begun) await new Mover(context, seen, move, usualStartMs).run(signal);
+  const moved: MovedVolumes[] = [];
+  for (const move of begun) moved.push(await new Mover(context, seen, move, usualStartMs).run(signal));
+  await removeOldCopies(context, seen, { moved, clearing }, signal);
   if (begun.length > 0) seen = await survey(context, signal);
-  const loads = await loadsOn(context, seen, clearing, signal);
+  const { loads, spares } = await loadsOn(context, seen, clearing, signal);
   for (const [load, to] of await assign(context, seen, { loads, clearing }, signal))
-    await new Mover(context, seen, moveOf(context, load, to), usualStartMs).run(signal);
-  const destroyed = clearing.targets.filter(({ machine }) => clearing.removed && !machine?.given);
-  for (const host of seen.hosts.filter(({ name }) => destroyed.some((one) => one.name === name)))
-    for (const { name } of host.volumes.filter((one) => isSpare(seen, host, one.name))) {
-      await host.remove(name, signal);
-      emit(context, { event: "note", machine: host.name, message: `removed the spare copy ${name}` });
+    moved.push(await new Mover(context, seen, moveOf(context, load, to), usualStartMs).run(signal));
+  await removeOldCopies(context, seen, { moved: moved.slice(begun.length), clearing }, signal);
+  for (const spare of spares) await removeSpare(context, spare, signal);
+}
+
+/** A copy that may go with its machine, and the volume that has its data. */
+interface Spare {
+  readonly host: VolumeHost;
+  readonly copy: Holding;
+  readonly successor: string;
+}
+
+async function removeSpare(context: LiveCluster, { host, copy, successor }: Spare, signal: AbortSignal): Promise<void> {
+  await host.remove(copy.name, signal);
+  const message = `removed the spare copy ${describeCopy(copy, host.name)}, whose data is in ${successor}`;
+  emit(context, { event: "note", message });
+}
+
+/** What this command has just copied and compared is spare, unless its service has emptied the new volume. */
+async function removeOldCopies(
+  context: LiveCluster,
+  seen: Survey,
+  { moved, clearing }: { readonly moved: readonly MovedVolumes[]; readonly clearing: Clearing },
+  signal: AbortSignal,
+): Promise<void> {
+  for (const { from, to, volumes, oldCopies } of moved.filter((one) => isDestroyed(clearing, one.from)))
+    for (const [index, name] of volumes.entries()) {
+      const host = hostOf(seen, from);
+      const [copy, next] = await Promise.all([
+        host.inspect(oldCopies[index] ?? "", signal),
+        hostOf(seen, to).inspect(name, signal),
+      ]);
+      if (copy && next && !next.isEmpty)
+        await removeSpare(context, { host, copy, successor: describeCopy(next, to) }, signal);
     }
+}
+
+function isDestroyed({ removed, targets }: Clearing, name: string): boolean {
+  return removed === true && targets.some((one) => one.name === name && !one.machine?.given);
 }
 
 function begunOn({ record }: Survey, { targets }: Clearing): readonly Move[] {
   return record.moves.filter(({ from, to }) => targets.some(({ name }) => name === from || name === to));
 }
 
-/** Whether a volume is what a move has left behind or has begun, of a volume that still exists. */
-function isSpare({ hosts }: Survey, host: VolumeHost, name: string): boolean {
-  const { labels = {} } = host.get(name) ?? {};
+/**
+ * The volume that makes an earlier copy spare: the very one that a move made from it, or the source of an unfinished copy. It must be no
+ * smaller, and have a file as old as the copy's oldest, which one that was emptied and filled again has not.
+ */
+async function successorOf(
+  { hosts }: Survey,
+  host: VolumeHost,
+  copy: Holding,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const { labels = {} } = host.get(copy.name) ?? {};
   const role = roleOf({ labels });
-  return (role === "moved" || role === "incoming") && hosts.some((one) => one.get(labels[copyLabels[role]] ?? ""));
+  if ((role !== "moved" && role !== "incoming") || copy.bytes === undefined || copy.oldestMs === undefined)
+    return undefined;
+  const name = labels[copyLabels[role]] ?? "";
+  for (const other of hosts.filter((one) => role === "incoming" || one.get(name)?.labels[originLabel] === copy.name)) {
+    const next = await other.inspect(name, signal);
+    if (next?.oldestMs && next.oldestMs <= copy.oldestMs && (next.bytes ?? 0) >= copy.bytes)
+      return describeCopy(next, other.name);
+  }
+  return undefined;
 }
 
 async function loadsOn(
@@ -75,8 +128,12 @@ async function loadsOn(
   seen: Survey,
   clearing: Clearing,
   signal: AbortSignal,
-): Promise<readonly Load[]> {
-  const loads: Load[] = [];
+): Promise<{ readonly loads: readonly Load[]; readonly spares: readonly Spare[] }> {
+  const [loads, spares]: [Load[], Spare[]] = [[], []];
+  const add = async (from: VolumeHost, volume: string): Promise<void> => {
+    if (!loads.some((load) => load.from === from && load.volumes.includes(volume)))
+      loads.push(await loadOf(seen, from, volume, signal));
+  };
   for (const { name, data, unknown } of await dataAtRisk(context, clearing, signal)) {
     const fixed = data.filter(
       ({ kind, users }) => kind === "bind" || (kind === "anonymous" && users.some(({ isRunning }) => isRunning)),
@@ -89,13 +146,21 @@ async function loadsOn(
           hint: `${unknown === undefined ? "Copy those files into a named volume." : "Start or repair the machine."} To move what can move, and lose the rest, add --allow-data-loss`,
         },
       );
-    for (const volume of data.flatMap((one) => (fixed.includes(one) ? [] : one.name))) {
-      const from = hostOf(seen, name);
-      const isLoaded = loads.some((load) => load.from === from && load.volumes.includes(volume));
-      if (!isLoaded && !isSpare(seen, from, volume)) loads.push(await loadOf(seen, from, volume, signal));
+    for (const copy of data.filter((one) => !fixed.includes(one))) {
+      const host = hostOf(seen, name);
+      const successor = await successorOf(seen, host, copy, signal);
+      if (successor === undefined) await add(host, copy.name);
+      else if (isDestroyed(clearing, name)) spares.push({ host, copy, successor });
     }
   }
-  return loads.toSorted((a, b) => b.size.bytes - a.size.bytes);
+  // belt's pin must follow even while the volume is empty, or its service would fit nowhere.
+  for (const host of seen.hosts.filter(
+    ({ name }) => context.spec.pinToData && clearing.targets.some((one) => one.name === name),
+  ))
+    for (const { name } of host.volumes.filter((one) => one.driver === "local" && !one.options["device"]))
+      if (servicesOn(seen, host, [name]).some(({ spec }) => !isSameSpec(unpinnedSpec(spec), spec)))
+        await add(host, name);
+  return { loads: loads.toSorted((a, b) => b.size.bytes - a.size.bytes), spares };
 }
 
 /** Finds a node for each load: the one that its services name, or else one of the same group, with the most room. */

@@ -1,4 +1,5 @@
 import type { LiveCluster } from "../../../core/context.ts";
+import { emit } from "../../../core/context.ts";
 import { conclude } from "../../../core/run/outcome.ts";
 import { RunResults } from "../../../core/run/results.ts";
 import type { Outcome } from "../../../state/result.ts";
@@ -9,6 +10,7 @@ import { type Move, moveCommand } from "../record.ts";
 import { usualStartMs } from "../services.ts";
 import { hostOf, noSuchVolume, refuseMoving, type Survey, survey } from "../survey.ts";
 import type { VolumeHost } from "../volume-host.ts";
+import { describeAll } from "../volume-host.ts";
 import { type MovedVolumes, Mover, moveOf } from "./carry.ts";
 import { loadOf, obstacleAt } from "./check.ts";
 
@@ -72,6 +74,15 @@ export async function moveVolume(
         hint: "See its tasks: belt ps",
       });
   }
+  for (const [index, name] of moved?.volumes.entries() ?? []) {
+    const source = seen.hosts.find((host) => host.name === moved?.from);
+    const copies = [
+      hostOf(seen, wish.to).describe(name, signal),
+      source?.describe(moved?.oldCopies[index] ?? "", signal),
+    ];
+    const [now, old = "unknown"] = await Promise.all(copies.map((one) => one?.catch(() => "unknown")));
+    emit(context, { event: "note", message: `in use: ${now}; old copy: ${old}` });
+  }
   await context.journal.closeOpen(({ on }) => on === `volume ${wish.volume}`);
   results.changed = move !== undefined;
   return { ...conclude(context, results, [], moveCommand({ volumes: [wish.volume], to: wish.to })), moved };
@@ -91,7 +102,7 @@ async function decide(
     requireGivenUp(seen, begun, wish);
   if (begun) return { move: begun };
   refuseMoving(seen, [volume]);
-  const [to, from] = [hostOf(seen, wish.to), sourceOf(seen, wish)];
+  const [to, from] = [hostOf(seen, wish.to), await sourceOf(seen, wish, signal)];
   if (from === to) return {};
   const load = await loadOf(seen, from, volume, signal);
   const obstacle = await obstacleAt(seen, to, { load }, signal);
@@ -122,7 +133,7 @@ function requireGivenUp(
   );
 }
 
-function sourceOf(seen: Survey, { volume, from, to }: VolumeMove): VolumeHost {
+async function sourceOf(seen: Survey, { volume, from, to }: VolumeMove, signal: AbortSignal): Promise<VolumeHost> {
   const asked = from === undefined ? seen.hosts : [hostOf(seen, from)];
   const holders = asked.filter((host) => host.get(volume));
   // The same command again, after the move.
@@ -135,7 +146,11 @@ function sourceOf(seen: Survey, { volume, from, to }: VolumeMove): VolumeHost {
   const doubtful = [...holders, ...(from === undefined ? seen.silent : [])].map(({ name }) => name);
   if (isClear || doubtful.length === 1) return source;
   const have = doubtful.length > holders.length ? "may each have" : "each have";
-  throw new BeltError("usage.invalid", `${compressNames(doubtful)} ${have} a volume ${volume}`, {
-    hint: "Compare them with belt volume ls, and name the one to move: --from NODE",
-  });
+  throw new BeltError(
+    "usage.invalid",
+    `${compressNames(doubtful)} ${have} a volume ${volume}: ${await describeAll(holders, volume, signal)}`,
+    {
+      hint: "Name the one to move: --from NODE",
+    },
+  );
 }

@@ -1,0 +1,113 @@
+/** A database whose stack file names no node, through outages and moves. Each case goes on from the last. */
+import { appendFile } from "node:fs/promises";
+import path from "node:path";
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { deployDatabase, folderOf, must, on, patiently, pushPostgres, startClient } from "../support/database.ts";
+import { endingOf, openRig, type Rig } from "../support/rig.ts";
+
+let rig: Rig;
+let client: Awaited<ReturnType<typeof startClient>>;
+let home: string;
+let other: string;
+
+beforeAll(async () => {
+  rig = await openRig(
+    "vol-pins",
+    'groups:\n  managers: { role: manager, machines: mg1 }\n  workers: { role: worker, machines: "node[1:2]" }\n',
+  );
+  expect(endingOf(await rig.up())).toBe("done");
+  await pushPostgres(rig);
+});
+afterAll(() => rig[Symbol.asyncDispose]());
+
+const deploy = (release = "1", code = 0) =>
+  deployDatabase(rig, { release, constraints: ["node.role == worker"] }, code);
+const docker = (line: string) => on(rig, "mg1", `docker ${line}`);
+const task = (format: string) => docker(`service ps shop_db -f desired-state=running --format '${format}'`);
+const place = () => task("{{.Node}}");
+const state = (node: string) => docker(`node inspect ${node} -f '{{.Status.State}}'`);
+const advice = (text: string) => /belt service pin \w+ \w+/.exec(text)?.[0];
+const copyOn = (node: string) => new RegExp(`volume shop_pg on ${node} \\([\\d.]+ MiB, last written 20[\\d:T-]+Z\\)`);
+const said = async (line: string) => (await must(rig, line)).replace(/\s+/g, " ");
+
+async function duringOutage(node: string, meanwhile: () => Promise<void>): Promise<void> {
+  await on(rig, node, "systemctl stop docker.socket docker");
+  await expect.poll(() => state(node), patiently).toBe("down");
+  await meanwhile();
+  await on(rig, node, "systemctl start docker");
+  await expect.poll(() => state(node), patiently).toBe("ready");
+}
+
+it("is named by the deploy, and by status once it has left its data, with a way back that keeps both copies", async () => {
+  expect(await deploy()).toMatch(/shop_db could start on another node.*pinToData: true/s);
+  home = await place();
+  other = home === "node1" ? "node2" : "node1";
+  client = await startClient(rig);
+  await client.expectAllRows();
+  await docker("pause client");
+  await duringOutage(home, async () => {
+    await expect.poll(() => task("{{.Node}} {{.CurrentState}}"), patiently).toContain(`${other} Running`);
+    expect(await said("status")).toContain(`shop_db has moved to ${other} without its data`);
+  });
+
+  const status = await said("status");
+  for (const node of [home, other]) expect(status).toMatch(copyOn(node));
+  const back = advice(status);
+  expect(back).toBe(`belt service pin shop_db ${home}`);
+  const refusal = await must(rig, `volume move shop_pg ${home}`, 4);
+  expect(refusal).not.toContain("volume rm");
+  expect([refusal, await deploy(), (await rig.belt("doctor")).stdout].map(advice)).toEqual([back, back, back]);
+
+  await must(rig, back);
+  await docker("unpause client");
+  await client.expectAllRows();
+  await on(rig, other, `test -s ${folderOf("shop_pg")}/PG_VERSION`);
+  expect(await said("status --check")).not.toContain("its data");
+  expect(await deploy("2")).not.toContain("another node");
+  expect(await place()).toBe(home);
+});
+
+it("starts on neither of two copies with pinToData, and on the only one", async () => {
+  await appendFile(path.resolve(rig.state, "../../cluster.yml"), "pinToData: true\n");
+  await docker("service rm shop_db");
+  await expect.poll(() => on(rig, home, "docker ps -q"), patiently).toBe("");
+  expect(await deploy("2", 4)).toMatch(copyOn(other));
+  const removal = await said(`volume rm shop_pg shop_files --node ${other} --yes`);
+  for (const node of [home, other]) expect(removal).toMatch(copyOn(node));
+  expect(await deploy("2")).toContain(`keeps shop_db on ${home}`);
+  await client.expectAllRows();
+});
+
+it("waits for its node", async () => {
+  await duringOutage(home, async () => {
+    await expect.poll(() => task("{{.CurrentState}}"), patiently).toContain("Pending");
+    expect(await said("status")).toContain(`pinned to its data on ${home}, which is down`);
+    expect(await must(rig, `service pin shop_db ${other}`, 4)).toContain("has no data");
+  });
+  await client.expectAllRows();
+});
+
+it("gets a pin back that Docker's client has dropped, without a restart", async () => {
+  const id = await task("{{.ID}}");
+  await docker(`service update -d --constraint-rm node.hostname==${home} shop_db`);
+  await must(rig, advice(await said("status")));
+  expect(await said("status")).not.toContain("not pinned");
+  expect(await task("{{.ID}}")).toBe(id);
+});
+
+it("follows a move, whose old copy is spare only while the new one has its data", async () => {
+  await on(rig, home, `cd ${folderOf("shop_files")}; echo precious >file`);
+  await must(rig, `volume move shop_pg ${other}`);
+  await deploy("3");
+  expect(await place()).toBe(other);
+  await client.expectAllRows();
+  const removal = `rm ${home} --copy-volumes --no-file --yes`;
+  const deleted = `Delete with ${home}: volume shop_files.old-`;
+  expect(await said(`${removal} --dry-run`)).toContain(deleted);
+
+  await on(rig, other, `cd ${folderOf("shop_files")}; rm file; seq 9999 >another`);
+  expect(await said(`${removal} --dry-run`)).not.toContain(deleted);
+  await must(rig, removal);
+  expect(await on(rig, other, `cat ${folderOf("shop_files.old-*")}/file`)).toBe("precious");
+  await client.expectAllRows();
+});
