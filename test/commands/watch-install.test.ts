@@ -3,13 +3,14 @@ import { existsSync } from "node:fs";
 import { cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { promisify } from "node:util";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { openTarget } from "../../src/api/open-cluster.ts";
 import { withoutHostSettings } from "../../src/config/edit/machines.ts";
 import { handoverOf } from "../../src/ops/watch/install/credentials.ts";
 import { deliveryFor } from "../../src/ops/watch/install/program.ts";
 import { unitText } from "../../src/ops/watch/install/unit.ts";
 import { providers } from "../../src/providers/registry.ts";
+import * as own from "../../src/util/process/own-program.ts";
 import { anOutcome, belt, fakeCluster, libraryOf } from "../cli/fakes.ts";
 import { testDependencies } from "../support/dependencies.ts";
 import { accepting } from "../support/in-world.ts";
@@ -104,6 +105,7 @@ async function openShop() {
       const answer = answers[/^# beltkit: (.*)/.exec(String(options.stdin))?.[1]];
       if (!answer) return await connection.exec(argv, options);
       seen.scripts.push(options.stdin);
+      await seen.onScript?.(String(options.stdin));
       const stdout = await answer(target.name);
       return { code: stdout === undefined ? 127 : 0, stdout: stdout ?? "", stderr: "" };
     };
@@ -167,6 +169,27 @@ describe("installed watchers", () => {
     expect(await shop.health()).toEqual([warning]);
     await shop.install("mg1");
     expect(await shop.health()).toEqual([]);
+  });
+
+  it("are reinstalled under the watcher's lock, for which deploys wait, and copied without it", async () => {
+    await using shop = await openShop();
+    await shop.install("mg1");
+    await shop.stop("mg1");
+    shop.seen.uploads.length = 0;
+    const executable = path.join(shop.cwd, "belt");
+    using _ = vi
+      .spyOn(own, "ownProgram")
+      .mockReturnValue({ form: "single", system: "linux x64", executable, command: [executable] });
+    const due = (key, value) =>
+      key === "belt.watch" ? JSON.stringify({ ...JSON.parse(value), reinstall: ["mg1"], watchers: {} }) : value;
+    changeWorld(path.dirname(shop.cwd), (world) => JSON.parse(JSON.stringify(world), due));
+    const holders = [];
+    shop.seen.onScript = async (script) => {
+      if (/^# beltkit: (unpack belt|install the watcher)/.test(script))
+        holders.push((await shop.with(({ state }) => state.lock(signal))).swarm?.command);
+    };
+    await shop.with(({ watch }) => watch.run({ once: true }, signal));
+    expect(holders).toEqual([undefined, "belt watch"]);
   });
 
   it("get SSH and their secrets, keep tasks off their machines, are missed, and leave nothing", async () => {

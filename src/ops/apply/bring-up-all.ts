@@ -35,7 +35,7 @@ export interface Found extends Pick<RestartOptions, "replaced" | "waiting"> {
 /** Where failures go, and what the user accepted. */
 export interface Work {
   readonly results: RunResults;
-  readonly overrides: Approval & Pick<Selection, "only">;
+  readonly overrides: Approval & Pick<Selection, "only"> & { readonly holdMs?: number };
 }
 
 /** Creates or finds these machines of the file and joins them to the swarm in their roles, verified by a manager. */
@@ -59,8 +59,8 @@ export async function bringUpAll(
       },
     }),
   );
-  const { acceptPause, outsideWindow, allowBadEngine, allowDataLoss, only } = overrides;
-  const options = { ...rest, acceptPause, outsideWindow, allowBadEngine, allowDataLoss, only };
+  const { acceptPause, outsideWindow, allowBadEngine, allowDataLoss, only, holdMs } = overrides;
+  const options = { ...rest, acceptPause, outsideWindow, allowBadEngine, allowDataLoss, only, holdMs };
   const rounds = earlyRoundsFor(context, tasks.length);
   const result = await bringUp({ context, results, through, rounds, ...options }, tasks, signal);
   if (result.members.length === 0) {

@@ -4,6 +4,7 @@ import { type OpenSwarm, openSwarm } from "../../core/observe/open-swarm.ts";
 import { isPresent, pickViews } from "../../core/plan/pick.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
+import type { Held } from "../../core/run/under-lock.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { Outcome } from "../../state/result.ts";
 import type { EngineCalls } from "../../swarm/api/calls.ts";
@@ -73,23 +74,26 @@ export async function planPrune(
 /**
  * Removes stopped containers, unused images and build cache from these nodes, or from all running nodes. It never removes a volume.
  *
+ * @param aside lets other commands run during the removals.
  * @throws BeltError `swarm.no-leader`, `state.damaged`: then it is unknown which images a rollback needs.
  */
 export async function prune(
   context: LiveCluster,
   names: readonly string[] | undefined,
   signal: AbortSignal,
+  aside: Held["aside"] = (waiting) => waiting,
 ): Promise<PruneOutcome> {
   const results = new RunResults(context);
   const { targets, needed } = await prepare(context, names, signal);
   await context.lock.assertHeld();
-  const pruned = await mapBounded(targets, maxAtOnce, ({ name, machine }) =>
+  const pruning = mapBounded(targets, maxAtOnce, ({ name, machine }) =>
     results.phase(name, "images", async () => {
       const node = await pruneOn(await reach(context, machine, signal), needed, signal);
       const effect = node.bytes + node.images.length + node.containers.length > 0 ? "changed" : "unchanged";
       return { effect, detail: `${bytesText(node.bytes)} freed`, node } as const;
     }),
   );
+  const pruned = await aside(pruning);
   signal.throwIfAborted();
   const done = targets.flatMap(({ name, machine }) => (results.failed.has(name) ? [] : machine));
   const again = quoteCommand(["belt", "prune", compressNames([...results.failed])]);

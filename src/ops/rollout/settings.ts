@@ -13,6 +13,8 @@ import { publishRollout } from "./status.ts";
 
 /** What the user accepted about restarts. */
 export interface RestartOptions extends Pick<Selection, "only"> {
+  /** Takes the place of `rollout.hold`. */
+  readonly holdMs?: number | undefined;
   /** Whether managers' engines may be restarted even if no other manager may fail meanwhile. */
   readonly acceptPause?: boolean | undefined;
   /** Whether tasks may leave their data; the rollout is resumed with it. */
@@ -98,8 +100,8 @@ export class SettingsRollout {
         return "";
       },
     };
-    const { acceptPause = false, outsideWindow = false, allowDataLoss = false, only, results } = options;
-    const overrides = { ...cautious, acceptNoSpare: acceptPause, outsideWindow, allowDataLoss, only };
+    const { acceptPause = false, outsideWindow = false, allowDataLoss = false, only, holdMs, results } = options;
+    const overrides = { ...cautious, acceptNoSpare: acceptPause, outsideWindow, allowDataLoss, only, holdMs };
     this.#runner = new Runner(context, kind, overrides, results);
   }
 

@@ -92,7 +92,7 @@ export class Upkeep implements AsyncDisposable {
     return kinds.flatMap((kind) => (this.#last.has(kind) ? [] : `upkeep ${kind}`));
   }
 
-  /** Interrupts a prune, whose lock a repair needs. It is done again later. */
+  /** Interrupts a prune, whose machines a repair may restart. It is done again later. */
   giveWay(): void {
     void this.#jobs.get("prune")?.[Symbol.asyncDispose]();
   }
@@ -129,7 +129,8 @@ export class Upkeep implements AsyncDisposable {
     for (const [kind, find] of finders) {
       const atMs = context.deps.clock.elapsed();
       const [last, job] = [this.#last.get(kind), this.#jobs.get(kind)];
-      if (last && atMs - last.atMs < Math.max(everyMs[kind], last.failure ? retryMs : 0)) continue;
+      const holdMs = kind === "renewal" ? longestHoldMs(context) : 0;
+      if (last && atMs - last.atMs < Math.max(everyMs[kind] + holdMs, last.failure ? retryMs : 0)) continue;
       // A renewal may restart the engine that a backup copies.
       const rival = kind === "renewal" ? "backup" : kind === "backup" && "renewal";
       if (rival && this.#jobs.get(rival)?.ended) continue;
@@ -193,6 +194,10 @@ export class Upkeep implements AsyncDisposable {
   }
 }
 
+function longestHoldMs({ spec: { rollout, groupRollouts = {} } }: ClusterContext): number {
+  return Math.max(...[rollout, ...Object.values(groupRollouts)].map((one) => one?.holdMs ?? 0));
+}
+
 /** Runs a chore under the lock. @throws its first failure. */
 async function locked<Result extends Outcome>(
   context: ClusterContext,
@@ -227,8 +232,8 @@ function dueReinstall(context: ClusterContext, { record }: Keeping): Chore | und
   const names = record.reinstall.filter((name) => context.spec.watch?.machines?.includes(name));
   if (names.length === 0) return undefined;
   const run = async (signal: AbortSignal, own: ClusterContext): Promise<undefined> => {
-    const { install } = await import("./install/install.ts");
-    const [failure] = (await install(own, names, {}, signal)).failures;
+    const { reinstall } = await import("./install/install.ts");
+    const [failure] = (await reinstall(own, names, signal)).failures;
     if (failure) throw failure.error;
   };
   return { what: `install the watcher on ${compressNames(names)} again`, run };
@@ -257,7 +262,7 @@ async function duePruning(
   const names = nodes.flatMap(({ name, bytes, images }) => (bytes + images.length > 0 ? name : []));
   if (names.length === 0) return undefined;
   const run = async (signal: AbortSignal, own: ClusterContext): Promise<News> => {
-    const outcome = await locked(own, names, signal, (held) => prune(own, names, held.signal));
+    const outcome = await locked(own, names, signal, (held) => prune(own, names, held.signal, held.aside));
     const bytes = sum(outcome.nodes.map((one) => one.bytes));
     const condition = `${bytesText(bytes)} of unused images, stopped containers and build cache were removed from ${compressNames(names)}`;
     return { key: "prune", state: "ends", event: "pruned", condition };
@@ -306,7 +311,8 @@ async function dueRenewal(context: ClusterContext, observed: Observed): Promise<
   if (!view) return undefined;
   const { name } = view;
   const only = [{ machine: name, action: "restart-engine" } as const];
-  const options = { ...cautious, actions: actionsOn("restart-engine", [view]), only, save: async () => {} };
+  // The rounds judge the cluster until the next renewal, so no hold needs the lock.
+  const options = { ...cautious, holdMs: 0, actions: actionsOn("restart-engine", [view]), only, save: async () => {} };
   const run = async (outer: AbortSignal, own: ClusterContext) =>
     void (await locked(own, [name], outer, ({ signal }) => up(own, options, signal)));
   return { what: `renew the certificate of ${name}`, run };

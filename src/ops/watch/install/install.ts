@@ -137,15 +137,31 @@ export async function planInstall(
   return { credentials: handover.credentials, notes: [...handover.notes, ...alone], file: file.change };
 }
 
+/** An installation by a watcher. The slow copy comes before the lock, which is the watcher's: deploys wait for that, and alerts go on. */
+export async function reinstall(
+  context: ClusterContext,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const { targets, deliveries } = await prepare(context, names, {}, signal);
+  const courier = new Courier(context.spec.name);
+  for (const { name, machine } of targets) {
+    const connection = await context.sessions.connect(machine, answerDeadlineMs, signal);
+    await courier.deliver(connection, deliveries.get(name) ?? { hasPackage: true }, signal);
+  }
+  return await install(context, names, {}, signal, "watch");
+}
+
 /** Installs or updates watchers. The file is changed only once the program runs on all machines. */
 export async function install(
   before: ClusterContext,
   names: readonly string[],
   options: WatchInstallOptions,
   outer: AbortSignal,
+  holder = "watch install",
 ): Promise<Outcome> {
   const { targets, handover, deliveries, file } = await prepare(before, names, options, outer);
-  const command = { command: "watch install", machines: names, file, signal: outer, takesAway: true };
+  const command = { command: holder, machines: names, file, signal: outer, takesAway: true };
   return await underLock(before, command, async ({ context, save, signal }) => {
     const results = new RunResults(context);
     const observed = await observeSwarm(context, signal);
