@@ -57,8 +57,11 @@ it("names a bind mount without a backup, takes it once a label asks, and takes a
     run(`docker service create -q --no-resolve-image --stop-grace-period 0s ${flags} ${postgres} sleep 1d`);
   await create(`--name web --mount 'type=bind,"src=/srv/a, b",dst=/files'`);
   const bare = "the bind mount /srv/a, b of web on mg1 is not backed up";
-  expect(await must(rig, "volume backup", 1)).toContain(bare);
-  expect(await must(rig, "status --check", 6)).toContain(bare);
+  expect(await must(rig, "volume backup")).toContain(bare);
+  expect(await must(rig, "status --check")).toContain(bare);
+  await create("--name asks --label belt.backup=live --mount dst=/etc");
+  expect(await must(rig, "volume backup", 1)).toContain("nothing was backed up");
+  await run("docker service rm asks");
   await run("docker service update -d --label-add belt.backup=live web");
   await create("--name far --read-only --label 'belt.backup.dump=echo rows | cat'");
   expect(await must(rig, "volume backup")).not.toContain("warning");
@@ -86,14 +89,16 @@ it("dumps a database on a data disk, and keeps good backups from failed, collaps
 
   await deploy(dumping("pg_dump nothing | gzip"));
   expect(await must(rig, "volume backup", 1)).toContain('database "nothing" does not exist');
+  await deploy(dumping("echo 'pg_dump nothing | gzip' >/tmp/all; sh /tmp/all"));
+  expect(await must(rig, "volume backup", 1)).toMatch(/with nothing in it.*"nothing" does not exist/);
   await deploy(dumping("pg_dump postgres | gzip"));
   await sql("drop table big");
   for (const _ of [1, 2]) expect(await must(rig, "volume backup")).toContain("has shrunk from");
   expect(await backups()).toHaveLength(4);
-  const [accept] = /belt volume backup --accept-size \S+/.exec(await must(rig, "status --check", 6));
+  const [accept] = /belt volume backup --accept-size \S+/.exec(await must(rig, "status --check"));
   expect(await must(rig, `${accept} --dry-run`)).toContain("Delete the backup");
   expect(await must(rig, accept)).toContain("removed what keep");
-  await must(rig, "status --check");
+  expect(await must(rig, "status --check")).not.toContain("shrunk");
   await client.expectAllRows();
 });
 
@@ -124,6 +129,7 @@ describe("a bucket", () => {
     const proxy = createServer((asked, reply) => {
       const { method, headers, url } = asked;
       if (mood === "silent") return;
+      if (mood === "failing") return void asked.resume().on("end", () => reply.writeHead(503).end());
       if (mood === "append-only" && method === "DELETE" && !url.includes("/locks/"))
         return void reply
           .writeHead(403)
@@ -144,11 +150,11 @@ describe("a bucket", () => {
   });
   afterAll(() => closing.disposeAsync());
 
-  it("that falls silent fails the backup, and the database starts again", async () => {
+  it.each(["silent", "failing"])("that is %s fails the backup, and the database starts again", async (next) => {
     await use();
     expect(
       await pausing(() => {
-        mood = "silent";
+        mood = next;
       }),
     ).toMatchObject(stalled);
   });

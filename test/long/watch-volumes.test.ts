@@ -1,6 +1,8 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it, vi } from "vitest";
+import * as contexts from "../../src/core/context.ts";
+import * as disks from "../../src/core/hosts/disks.ts";
 import { conclude } from "../../src/core/run/outcome.ts";
 import { RunResults } from "../../src/core/run/results.ts";
 import { watcherIdOf } from "../../src/core/shared/older-watchers.ts";
@@ -12,6 +14,7 @@ import { updateVolumeRecord } from "../../src/ops/volumes/record.ts";
 import { servicesOn, survey } from "../../src/ops/volumes/survey.ts";
 import { haltedSpec } from "../../src/swarm/tasks/data-spec.ts";
 import { BeltError } from "../../src/util/errors.ts";
+import { heartbeatsOf } from "../support/older-watcher.ts";
 import { hostnameOf } from "../support/unlike.ts";
 import { openWatched } from "../support/watched-world.ts";
 import { convertInRealTime } from "../support/world/convert.ts";
@@ -27,8 +30,12 @@ const { signal } = new AbortController();
 const groups = `groups:\n  managers: { role: manager, machines: mg1 }\n  workers: { role: worker, machines: "node[1:2]" }\n`;
 const volumes = ["shop_pg"];
 
-async function open(backup = "") {
-  const cluster = await openWatched(`${backup && `backup: { to: kept, ${backup} }\n`}${groups}`);
+async function open(backup = "", { more = "", api = "off", watch = "" } = {}) {
+  const cluster = await openWatched(
+    `${backup && `backup: { to: kept, ${backup} }\n`}${groups}${more}`,
+    api,
+    `notify: { command: tell }, ${watch}`,
+  );
   const cleo = await cluster.another("cleo");
   const deploy = async (name, service = {}) => {
     const stack = { services: { db: { image: "localhost:1/app:1", ...service } }, volumes: { pg: {} } };
@@ -123,6 +130,16 @@ describe("the pause of a living backup", () => {
     expect([await ended, (await rolling).kind]).toEqual(["passed", "done"]);
   });
 
+  it("keeps the lock beside a watcher of 0.3.0, which would end it otherwise", async () => {
+    await using cluster = await open();
+    await cluster.ann.with((one) => one.watch.run({ once: true }, signal));
+    cluster.change(heartbeatsOf("0.3.0"));
+    const ended = cluster.backUp();
+    await cluster.minutes(2);
+    const { swarm } = await cluster.ann.with(({ state }) => state.lock(signal));
+    expect([swarm?.command, await ended]).toEqual(["belt volume backup", "passed"]);
+  });
+
   it("ends at Ctrl-C, and leaves no hold", async () => {
     await using cluster = await open();
     const stop = new AbortController();
@@ -207,6 +224,44 @@ it("repairs and alerts while a backup of the cluster hangs", async () => {
   await cluster.minutes(6);
   expect(takeBackup).toHaveBeenCalledOnce();
   expect(cluster.told(/node2 is gone/)).toEqual(["begins", "ends"]);
+});
+
+it("lets a deploy pass during a slow prune", async () => {
+  await using cluster = await open("", { watch: "prune: 80%" });
+  // The simulated engines have no build cache.
+  const { reach } = contexts;
+  const create = vi.fn(() => cluster.minutes(12).then(() => ({ SpaceReclaimed: 1 })));
+  const usage = { LayersSize: 0, Images: [], Containers: [], BuildCache: [{ Size: 1 }] };
+  using _disks = vi.spyOn(disks, "readDisks").mockResolvedValue([{ usedBytes: 9, freeBytes: 1 }]);
+  using _reach = vi.spyOn(contexts, "reach").mockImplementation(async (...all) => {
+    const session = await reach(...all);
+    const get = session.calls.get.bind(session.calls);
+    Object.assign(session.calls, {
+      create,
+      get: (url, ...rest) => (url.startsWith("/system/df") ? usage : get(url, ...rest)),
+    });
+    return session;
+  });
+  await using _ = cluster.ann.watch();
+  await cluster.minutes(1);
+  expect(create, cluster.ann.reports.join()).toHaveBeenCalled();
+  _reach.mockRestore();
+  expect(await cluster.deploy("other")).toBe("done");
+  await cluster.minutes(12);
+  expect(cluster.ann.reports).toContainEqual(expect.stringMatching(/^upkeep: prune .*: done/));
+});
+
+it("lets a deploy pass in the hold between two renewals of certificates", async () => {
+  await using cluster = await open("", { more: "rollout: { hold: 30m }\n", api: "members" });
+  cluster.serve("web", 6);
+  await cluster.minutes(340 * 24 * 60);
+  await using _ = cluster.ann.watch();
+  await cluster.minutes(2);
+  expect(await cluster.deploy("other")).toBe("done");
+  await cluster.minutes(12);
+  expect(cluster.ann.reports.filter((one) => one.includes("renew the"))).toEqual([
+    "upkeep: renew the certificate of node2: done",
+  ]);
 });
 
 it("alerts while its own work holds the lock", async () => {

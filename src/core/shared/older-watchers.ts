@@ -94,3 +94,18 @@ export async function outdatedWatchers(
   const { nowMs = context.deps.clock.now() } = await manager.info(signal);
   return livingWatchers(record, nowMs).flatMap((id) => stalls.get(id) ?? []);
 }
+
+/** Whether a watcher of 0.3.0 runs. It takes a backup's pause without the lock for abandoned, and its retention knows no collapse. */
+export async function hasOlderBackupWatcher(
+  { deps }: Pick<Sharing, "deps">,
+  manager: ManagerApi,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const record = await readRecord(manager, signal).catch((error: unknown): undefined => {
+    if (!isBeltError(error, "state.newer", "state.damaged")) throw error; // it acts on neither
+  });
+  const isOlder = (id: string): boolean => record !== undefined && abilityOf(record, id).keys === 1;
+  if (!record || !Object.keys(record.watchers).some(isOlder)) return false;
+  const { nowMs = deps.clock.now() } = await manager.info(signal);
+  return livingWatchers(record, nowMs).some(isOlder);
+}

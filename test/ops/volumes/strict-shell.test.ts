@@ -78,6 +78,19 @@ describe.each(["dash", "bash", "busybox"].filter((one) => thisHost().hasProgram(
       expect([strict(command), run(strictCommand(command).slice(1))]).toMatchObject([same, same]);
     });
 
+    it.each([
+      ["./all", "#!/bin/sh\ndump bad | cat", true],
+      ["env A=1 all", "#!/usr/bin/env bash\nset -e\ndump bad |\ncat", true],
+      ["sh -e all.sh", "dump bad | cat", true],
+      [`cd ..; sh -c '${folder.path.split("/").at(-1)}/all'`, "#!/bin/sh\ndump bad\necho end", true],
+      ["all", "#!/bin/bash\nset -euo pipefail\ndump | cat\necho end", false],
+      ["all | gzip | gunzip", "#!/bin/sh\n# a | b\ndump || exit", false],
+    ])("says whether a script may hide a failure: %s, %j", async (command, text, warns) => {
+      for (const name of ["all", "all.sh"]) await writeFile(`${folder.path}/${name}`, text, { mode: 0o755 });
+      const { status, stderr } = run(strictCommand(command).slice(1));
+      expect([status, stderr.includes("may go unnoticed")]).toEqual([0, warns]);
+    });
+
     it("warns of a failure that may be harmless", () => {
       expect(strict("rm nothing; dump").stderr).toContain("belt: rm exited with code 1");
     });

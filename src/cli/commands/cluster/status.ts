@@ -138,7 +138,7 @@ export const status: CliCommand = {
 
 /** The only warnings that fail `--check`: users' monitoring relies on it for them. */
 const monitored =
-  /^(disks|certificates|watcher)\.|^backup\.((volumes-)?(missing|overdue|shrunk)|old-keys)$|^balancer\.(left-out|check-fails)$/;
+  /^(disks|certificates|watcher)\.|^backup\.((volumes-)?(missing|overdue)|old-keys)$|^balancer\.(left-out|check-fails)$/;
 
 /** A service that exited with 0 is most likely a finished one-shot, even if its container is no longer there to prove it. */
 function failsCheck({ kind, name, code = "", service }: Condition): boolean {

@@ -8,7 +8,7 @@ import { runJob } from "../job.ts";
 import type { VolumeHost } from "../volume-host.ts";
 import { draftFlags, type Restic, type VolumeBackup } from "./restic.ts";
 import type { Method } from "./select.ts";
-import { patienceSeconds } from "./stall.ts";
+import { pace } from "./stall.ts";
 import { shellWarning, strictCommand } from "./strict-shell.ts";
 
 /** What the snapshots of one run on one machine share. */
@@ -46,7 +46,7 @@ export async function writeDraft(
   const script = dump
     ? dumpScript(backup, dump)
     : filesScript(ofFiles, hostPath ?? host.pathOf(volume), method !== "idle" && !first);
-  const text = first ? `patience=${patienceSeconds.whileStopped}\n${script}` : script;
+  const text = first ? `${pace.whileStopped}\n${script}` : script;
   const fields = await restic.run({ title: `back up ${visibleLine(volume)}`, text }, signal);
   for (const line of fields.get("warning") ?? [])
     warn(visibleLine(`check the dump command of ${source.service}: ${line}`));
@@ -69,21 +69,52 @@ async function sizeOnDisk(
   return Number(field(fields, "kiB")) * 1024;
 }
 
-function dumpScript(backup: string, { container, command }: NonNullable<Method["dump"]>): string {
+/** How bzip2, xz, zstd and lz4 begin if they had no input, in hex. A machine need not have these programs. */
+const emptyStreams = "^(425a68..177245385090|fd377a585a00.{12}00|28b52ffd.{4}010000|04224d18.{6}00000000)";
+
+/**
+ * Runs the command `backup` on the output of a dump, and reports the snapshot's `id` and `size`, and each `warning`. A dump that neither
+ * prints nor writes files for `silenceSeconds` is ended, also inside its container, where it may hold locks of the database.
+ */
+export function dumpScript(
+  backup: string,
+  { container, command }: NonNullable<Method["dump"]>,
+  silenceSeconds = 3600,
+): string {
   // If restic fails, the job ends at once: a dump that is still silent would not notice.
-  return `mkfifo "$job/dump" || exit 1
-${quoteCommand(["docker", "exec", container, ...strictCommand(command)])} >"$job/dump" 2>"$job/errors" & dump=$!
+  return `mkfifo "$job/printed" "$job/dump" || exit 1
+docker exec -e "BELT_DUMP=$job" ${quoteCommand([container, ...strictCommand(command)])} >"$job/printed" 2>"$job/errors" & dump=$!
+{ dd bs=1 count=512 of="$job/start" && exec cat "$job/start" -; } <"$job/printed" >"$job/dump" 2>/dev/null & relay=$!
+dumpers() { grep -lszxF "BELT_DUMP=$job" /proc/[0-9]*/environ | cut -d / -f 3; }
+(
+  exec >/dev/null 2>&1 6>&-
+  quiet=0 before=
+  while [ $quiet -lt 20 ]; do
+    sleep ${silenceSeconds / 20}
+    now=$(wc -c "$job/start" "$job/errors"; grep wchar /proc/$relay/io
+      for pid in $(dumpers); do cat /proc/$pid/io; done | awk '$1 == "wchar:" { sum += $2 } END { printf "%.0f", sum / 1048576 }')
+    if [ "$now" = "$before" ]; then quiet=$((quiet + 1)); else quiet=0 before=$now; fi
+  done
+  kill -0 $dump && touch "$job/hung" && kill -KILL $dump $(dumpers)
+) & guard=$!
 ${backup} --quiet --json --stdin --stdin-filename dump <"$job/dump" >"$job/out" 2>"$job/restic"
 stored=$?
 [ $stored = 0 ] || { sleep 2; kill -KILL $dump 2>/dev/null; }
 wait $dump 2>/dev/null
 code=$?
+kill $guard 2>/dev/null
+failed() { echo "the dump command $1"; grep -v '^${shellWarning}' "$job/errors" | tail -n 3; exit 1; }
+[ ! -e "$job/hung" ] || failed "wrote nothing for ${silenceSeconds} s, and was ended"
 case $stored:$code in
-  0:0) ;;
+  0:0) wait $relay || failed "was not read to its end" ;;
   [!0]*:0 | [!0]*:137 | [!0]*:141) tail -n 2 "$job/restic"; exit 1 ;;
-  *) echo "the dump command exited with code $code"; tail -n 3 "$job/errors"; exit 1 ;;
+  *) failed "exited with code $code" ;;
 esac
-size=$(grep -o '"total_bytes_processed":[1-9][0-9]*' "$job/out") || { echo "the dump command printed nothing"; exit 1; }
+size=$(grep -o '"total_bytes_processed":[1-9][0-9]*' "$job/out") || failed "printed nothing"
+if [ \${size##*:} -le 512 ] && gzip -t <"$job/start" && [ "$(gzip -dc <"$job/start" | wc -c)" = 0 ] ||
+  { [ \${size##*:} -le 32 ] && od -An -v -tx1 "$job/start" | tr -d ' \\n' | grep -qE '${emptyStreams}'; }
+then failed "printed a compressed file with nothing in it"; fi 2>/dev/null
+line=$(grep -aiE -m 1 '(^|[ :])(error|fatal)( [0-9]+[^:]*)?:' "$job/errors") && say warning "it exited with 0, but printed: $(printf %.300s "$line")"
 say size "\${size##*:} B"
 sed -n 's/^${shellWarning}//p' "$job/errors" | sort -u | head -n 3 | while read -r line; do say warning "$line"; done
 id=$(grep -o '"snapshot_id":"[0-9a-f]*' "$job/out") && say id "\${id##*\\"}"`;

@@ -8,6 +8,7 @@ import type { Managers } from "../../../core/observe/managers.ts";
 import { whenFree } from "../../../core/run/lock-wait.ts";
 import { findLease, holderOf, leaseLabel, requireUnleased, stackLease } from "../../../core/run/stack-lease.ts";
 import type { Held } from "../../../core/run/under-lock.ts";
+import { hasOlderBackupWatcher } from "../../../core/shared/older-watchers.ts";
 import { LockHeld } from "../../../state/lock/folder-lock.ts";
 import { despiteConflicts } from "../../../swarm/conflict.ts";
 import type { ManagerApi, RawObject, ServiceSpecs } from "../../../swarm/engine.ts";
@@ -78,12 +79,13 @@ export async function whileStopped(held: Held, pause: Pause, copy: () => Promise
   // A service that was scaled up and down again has the same spec, but another previous one.
   const readSpecs = async () => new Map((await own(signal)).map(({ id, spec, previous }) => [id, [spec, previous]]));
   const tasks = await managers.tasks.list(host.node?.id, signal);
+  const keepsLock = await hasOlderBackupWatcher(context, managers, signal);
   if (names.length > 0) emit(context, { event: "note", message: `stopping ${names.join(", ")} for the backup` });
   try {
     const halt = { command: backupCommand, node: host.node?.hostname ?? host.name };
     await group.change((spec) => haltedSpec(spec, { ...halt, lease: leases.get(stackOf(spec))?.name }), signal);
     const before = await readSpecs();
-    await held.unlock();
+    if (!keepsLock) await held.unlock();
     await group.awaitStopped(host, { volumes, tasks }, signal);
     await whileUnused(pause, copy, signal);
     if (before.size < names.length || !isDeepStrictEqual(before, await readSpecs()))

@@ -152,7 +152,7 @@ ${text}`;
       );
     } catch (cause) {
       if (isStall(cause))
-        throw new BeltError("volume.failed", cause.message.replace(/(no progress for \d+ s).*/, "$1"), {
+        throw new BeltError("volume.failed", cause.message.replace(/(no progress for \d+ s[^;]*).*/, "$1"), {
           hint: `Check that ${this.#store.name} answers, then run the same command again.`,
           cause,
         });

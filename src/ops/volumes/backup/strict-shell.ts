@@ -13,7 +13,40 @@ export const shellWarning = "belt: ";
  * `rm old; …` and `dropdb shop; …` are meant to go on.
  */
 export function strictCommand(command: string): readonly string[] {
-  return ["sh", "-c", strictScript(command)];
+  return [
+    "sh",
+    "-c",
+    `trap ${quoteArgument(`[ $? != 0 ] || (${scriptCheck(command)}) || :`)} EXIT; ${strictScript(command)}`,
+  ];
+}
+
+/**
+ * Warns of each shell script that a command names and that may hide a failure. To force `pipefail` on it would fail scripts that work.
+ * It uses only the shell's own commands.
+ */
+function scriptCheck(command: string): string {
+  const words = command.match(/(?:[\w./-]|\$\w+|\$\{\w+})+/g)?.filter((word) => !word.startsWith("-")) ?? [];
+  return `set +eux; previous=
+for word in ${words.map((word) => `"${word}"`).join(" ")}; do
+  runner=\${previous##*/} previous=$word
+  [ "$runner" != cd ] || cd "$word" >/dev/null 2>&1
+  file=$(command -v -- "$word") || file=$word
+  [ -f "$file" ] && [ -r "$file" ] || continue
+  case $runner:$file in (sh:*|ash:*|[bd]ash:*|*.sh) ;; (*) runner=none; [ -x "$file" ] || continue ;; esac
+  read -r line <"$file"
+  case "$line " in ('#!'*'sh '*) ;; ('#!'*|?ELF*) continue ;; (*) [ "$runner" != none ] || continue ;; esac
+  pipes= pipefail= carries= goes_on= errexit=
+  while read -r line || [ -n "$line" ]; do
+    case $line in ('#!'*' -e'*|'set -'e*|'set -'[a-zA-Z]e*|'set -'[a-zA-Z][a-zA-Z]e*|'set '*' -e'*|*'o errexit'*) errexit=1 ;; esac
+    case $line in (''|'#'*|fi|esac) continue ;; (*'o pipefail'*) pipefail=1 ;; esac
+    goes_on=$carries
+    case " $line " in (*[!\\|]\\|[!\\|]*) pipes=1 ;; esac
+    case $line in (exec*|*'||'*) ;; (*dump*|*[a-z_]restore*|*sql*|*mariadb*) carries=1 ;; esac
+  done <"$file"
+  case "$pipes:$pipefail $goes_on:$errexit" in ('1: '*|*' 1:')
+    echo "${shellWarning}a failure inside \${file##*/} may go unnoticed. Run that script with bash and set -eo pipefail, or move its commands into the label" >&2 ;;
+  esac
+done`;
 }
 
 const hasPipefail = "(set -o pipefail) 2>/dev/null";

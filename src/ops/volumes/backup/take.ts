@@ -1,7 +1,10 @@
 import { type ClusterContext, emit } from "../../../core/context.ts";
+import { backupLabels } from "../../../core/data/backup-names.ts";
+import { guardLabelOf } from "../../../core/data/mounts.ts";
 import { conclude } from "../../../core/run/outcome.ts";
 import { RunResults } from "../../../core/run/results.ts";
 import type { Held } from "../../../core/run/under-lock.ts";
+import { hasOlderBackupWatcher } from "../../../core/shared/older-watchers.ts";
 import type { Outcome } from "../../../state/result.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { haltOf } from "../../../swarm/tasks/data-spec.ts";
@@ -184,9 +187,12 @@ export async function backUpVolumes(
       await forgetOld({ context, signal, restic: last, at }, { own: shrunk.length > 0 ? [] : own, drafts: all.drafts });
     });
   if (names.length === 0) {
-    const bare = units.length === 0 && leftOut.find(({ what }) => what);
+    // Without a label, what is left out may be only settings or a cache.
+    const asking = seen.services.filter(({ spec }) => guardLabelOf(spec, backupLabels.method) !== undefined);
+    const bare =
+      units.length === 0 && leftOut.find(({ what, service }) => what && asking.some(({ name }) => name === service));
     const hint =
-      "Give the services with data a label belt.backup or belt.backup.dump; belt.backup=off if they need no backup.";
+      "Give its service a local named volume or the label belt.backup.dump; belt.backup=off if it needs no backup.";
     if (bare)
       results.report(
         bare.node,
@@ -206,6 +212,14 @@ export async function backUpVolumes(
       message: `backed up ${volume} (${bytesText(storedBytes)}, ${method}) as ${id}`,
     });
   warnings.push(...gapsIn(context, seen, names, record));
+  if (
+    record.shrunk?.length &&
+    context.spec.backup?.volumes?.keep &&
+    (await hasOlderBackupWatcher(context, seen.managers, signal))
+  )
+    warn(
+      "a watcher runs belt 0.3, which removes old backups even after a collapse in size. Upgrade that watcher, or stop it",
+    );
   for (const message of warnings) emit(context, { event: "note", message });
   results.changed = backups.length > 0;
   const machines = [...new Set([...written.values()].map(({ host }) => host.session.machine))];
@@ -275,8 +289,10 @@ async function backUp(taking: Taking, seen: Survey, unit: Unit, onWhole: (draft:
         (other) =>
           other !== host && other.name === node && other.usersOf(mountedAs(other, draft)).some((one) => one.isRunning),
       );
+    const series = namesakes.filter(({ machineId }) => machineId === draft.machineId);
+    // A backup by belt 0.3 has no such size, and must not hide a collapse.
     const previous =
-      namesakes.find(({ machineId }) => machineId === draft.machineId) ?? namesakes.find((one) => !isTwin(one));
+      series.find((one) => one.storedBytes !== undefined) ?? series[0] ?? namesakes.find((one) => !isTwin(one));
     const sizes = Object.entries({ storedBytes: draft.storedBytes, shrunkFrom: collapseOf(draft, previous) });
     const tags = [wholeTag, ...sizes.flatMap(([key, value]) => (value === undefined ? [] : `${key}=${value}`))];
     const text = `restic tag --quiet --remove ${draftTag} --add ${tags.join(" --add ")} ${draft.id}`;
