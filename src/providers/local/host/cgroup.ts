@@ -109,6 +109,7 @@ export async function killCgroup(host: Host, cgroups: Cgroups, id: string, signa
     async () => {
       const pids = await processesIn(cgroups, id);
       for (const pid of pids) sendSignal(pid, "SIGKILL");
+      if (pids.length > 0 && cgroups.version === 1) await thaw(folderOf(cgroups, id, "freezer"));
       return pids.length === 0;
     },
   );
@@ -151,6 +152,13 @@ async function processesBelow(folder: string): Promise<readonly number[]> {
   const own = ((await readGone(path.join(folder, "cgroup.procs"))) ?? "").split("\n").filter(Boolean).map(Number);
   const below = await Promise.all((await foldersIn(folder)).map((name) => processesBelow(path.join(folder, name))));
   return [...own, ...below.flat()];
+}
+
+/** With version 1, the processes of a paused container get no signal, not even SIGKILL. */
+async function thaw(folder: string): Promise<void> {
+  const state = path.join(folder, "freezer.state");
+  if ((await readGone(state))?.startsWith("FR")) await writeValue(state, "THAWED");
+  for (const name of await foldersIn(folder)) await thaw(path.join(folder, name));
 }
 
 /** A group that is removed while being read returns ENODEV. */
