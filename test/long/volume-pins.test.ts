@@ -22,7 +22,7 @@ afterAll(() => rig[Symbol.asyncDispose]());
 
 const deploy = (release = "1", code = 0) =>
   deployDatabase(rig, { release, constraints: ["node.role == worker"] }, code);
-const docker = (line: string) => on(rig, "mg1", `docker ${line}`);
+const docker = async (line: string) => (await on(rig, "mg1", `docker ${line}`)).trim();
 const task = (format: string) => docker(`service ps shop_db -f desired-state=running --format '${format}'`);
 const place = () => task("{{.Node}}");
 const state = (node: string) => docker(`node inspect ${node} -f '{{.Status.State}}'`);
@@ -108,6 +108,11 @@ it("follows a move, whose old copy is spare only while the new one has its data"
   await on(rig, other, `cd ${folderOf("shop_files")}; rm file; seq 9999 >another`);
   expect(await said(`${removal} --dry-run`)).not.toContain(deleted);
   await must(rig, removal);
-  expect(await on(rig, other, `cat ${folderOf("shop_files.old-*")}/file`)).toBe("precious");
+  expect(await on(rig, other, `cat ${folderOf("shop_files.old-*")}/file`)).toBe("precious\n");
   await client.expectAllRows();
+});
+
+it("goes down with a paused container", async () => {
+  await docker("pause client");
+  await must(rig, "down --yes");
 });
