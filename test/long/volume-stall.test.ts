@@ -71,24 +71,27 @@ describe.concurrent.each(["/usr/bin", ...(real ? globSync(`${real}/0.*`) : [])])
     );
   }
 
-  it.each([
-    ["500", (reply) => reply.writeHead(500).end()],
-    ["503", (reply) => reply.writeHead(503).end()],
-    ["a reset", (reply) => reply.socket.resetAndDestroy()],
-  ])("is ended if a bucket keeps answering uploads with %s", async (_, answer) => {
-    await expect(throughBucket(answer)).rejects.toMatchObject({
-      stdout: expect.stringMatching(/no progress for 8 s: \w/),
+  // The other builds need not have the S3 backend.
+  if (bin === "/usr/bin") {
+    it.each([
+      ["500", (reply) => reply.writeHead(500).end()],
+      ["503", (reply) => reply.writeHead(503).end()],
+      ["a reset", (reply) => reply.socket.resetAndDestroy()],
+    ])("is ended if a bucket keeps answering uploads with %s", async (_, answer) => {
+      await expect(throughBucket(answer)).rejects.toMatchObject({
+        stdout: expect.stringMatching(/no progress for 8 s: \w/),
+      });
     });
-  });
 
-  it("is ended if a bucket's answer trickles", async () => {
-    const trickle = async (reply) => {
-      for (reply.writeHead(500); !reply.destroyed; await delay(500)) reply.write(" ".repeat(500));
-    };
-    await expect(throughBucket(trickle)).rejects.toMatchObject(stalled);
-  });
+    it("is ended if a bucket's answer trickles", async () => {
+      const trickle = async (reply) => {
+        for (reply.writeHead(500); !reply.destroyed; await delay(500)) reply.write(" ".repeat(500));
+      };
+      await expect(throughBucket(trickle)).rejects.toMatchObject(stalled);
+    });
 
-  it("outlasts a bucket's passing errors", () => throughBucket((reply) => reply.writeHead(503).end(), 2));
+    it("outlasts a bucket's passing errors", () => throughBucket((reply) => reply.writeHead(503).end(), 2));
+  }
 
   it.each([
     ["fails large writes", "trap '' XFSZ; ulimit -f 2000; exec /usr/lib/openssh/sftp-server"],
