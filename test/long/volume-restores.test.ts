@@ -216,7 +216,10 @@ it("the throwaway task is cut off, needs no lock, and goes when belt is killed",
   await run(
     `docker run -d --name client --network cut_net ${postgres} sleep 999; echo client >${folderOf("cut_other")}/config`,
   );
-  expect(await must(rig, "volume verify cut_db")).toContain("the load command needs another host");
+  const [, trial] = /clients can reach it .*: (belt .*)/.exec(
+    await must(rig, "volume restore cut_db --replace --dry-run"),
+  );
+  expect(await must(rig, trial)).toContain("the load command needs another host");
   expect(await must(rig, "volume restore cut_db --replace")).toContain("its clients can reach it meanwhile");
   expect(await inTask("cut_db", "cat /data/rows")).toBe("rows");
   expect(await remains()).toBe("");
@@ -231,6 +234,7 @@ it("a dump without a volume is loaded only when it is named, and the former data
   const [command] = /belt volume restore lone_db.*--replace/.exec(
     await must(rig, "volume restore --mounted --replace"),
   );
+  expect(await must(rig, `${command} --dry-run`)).toContain("while its clients can reach it");
   expect(await inTask("lone_db", "cat /rows")).toBe("second");
   const [, old] = /is in (\S+) as a dump/.exec(await must(rig, command));
   expect(await inTask("lone_db", "cat /rows")).toBe("first");

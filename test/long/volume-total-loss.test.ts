@@ -110,6 +110,13 @@ it.each(["stop", "dump"])(
     expect(await must(rig, "volume backups --json")).toBe(backups);
     const release = method === "stop" ? "2" : "1";
     expect(await deploy(rig, "shop", shop(methods[method], release))).toContain("starts before its data is back");
+    if (release === "2")
+      for (const expected of ["RELEASE=1", "RELEASE=2"]) {
+        expect(await must(rig, "rollback shop_db")).toContain("still waits for its data");
+        expect(await must(rig, "docker service inspect -f {{.Spec.TaskTemplate.ContainerSpec.Env}} shop_db")).toContain(
+          expected,
+        );
+      }
     await must(rig, "service scale shop_web=2");
     await must(rig, "service restart shop_db");
     expect(await running(rig)).toEqual(["writer"]);
@@ -118,6 +125,7 @@ it.each(["stop", "dump"])(
     expect(nextIn(said)).toContain("volume restore --mounted --replace");
     await must(rig, nextIn(said));
     await expect.poll(async () => (await written()).length, patiently).toBeGreaterThan(5);
+    expect(await must(rig, "status")).not.toContain("has no backup yet");
     const since = await written();
     expect(Math.min(...since)).toBeGreaterThan(last);
     expect((await sql("select n from rows")).split("\n").map(Number)).toEqual(expect.arrayContaining(since));
@@ -175,6 +183,38 @@ backup: { to: ${store.path}, volumes: {} }\n`,
     for (const { id } of JSON.parse((await rig.belt("disk", "ls", "--json")).stdout).disks)
       await must(rig, `disk rm ${id} --yes`);
   }
+}, 900_000);
+
+it("tasks whose data has survived keep running, and a stale twin takes nobody's place", async () => {
+  await using store = await temporaryFolder();
+  await using rig = await openRig("loss-twin", `${managersAndWorkers(1)}backup: { to: ${store.path}, volumes: {} }\n`);
+  await must(rig, "up --yes");
+  await pushPostgres(rig);
+  await on(rig, "mg1", keeper("each", "source=each", "--mode global"));
+  await on(rig, "mg1", keeper("pair", "source=pair", "--replicas 2"));
+  await on(rig, "mg1", keeper("db", "source=db", "--constraint node.role==manager"));
+  const tasksOn = async (node: string) => (await on(rig, node, "docker ps -q")).split("\n").filter(Boolean);
+  await expect.poll(() => tasksOn("mg1"), patiently).toHaveLength(3);
+  await expect.poll(() => tasksOn("node1"), patiently).toHaveLength(2);
+  const volumes = "cd /var/lib/docker/volumes";
+  for (const node of ["mg1", "node1"])
+    await on(rig, node, `docker volume create db; ${volumes}; for one in */_data; do echo ${node} >$one/from; done`);
+  await must(rig, "backup --yes");
+  await must(rig, "volume backup");
+  const survivors = await tasksOn("node1");
+
+  await removeAtProvider(cwdOf(rig), rig.name, "mg1");
+  const said = await must(rig, `restore ${store.path} ${briefly}`);
+  await pushPostgres(rig);
+  expect(await tasksOn("node1")).toEqual(survivors);
+  expect(await on(rig, "mg1", "docker volume ls -q")).toBe("");
+  expect(await must(rig, "volume restore each --node node1 --replace", 4)).toContain("data that was not lost");
+  expect(await must(rig, "volume restore db --node node1 --replace", 2)).toMatch(/From node1 \(.*B, .*Z, not in use/);
+  expect(await must(rig, nextIn(said))).toContain("For its twin from node1");
+  await expect.poll(() => tasksOn("mg1"), patiently).toHaveLength(3);
+  expect(await tasksOn("node1")).toEqual(survivors);
+  for (const node of ["mg1", "node1"])
+    expect(await on(rig, node, `${volumes}; cat */_data/from`)).toBe(`${node}\n`.repeat(3));
 }, 900_000);
 
 it("a locked single manager starts nothing when its restore is killed, and pins follow to another host", async () => {

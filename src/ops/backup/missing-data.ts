@@ -16,14 +16,16 @@ import type { Backup } from "../../state/bundle.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { Engine, RawObject, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
+import { valueAt } from "../../swarm/stacks/spec.ts";
 import { haltedSpec, haltOf, type LackedData } from "../../swarm/tasks/data-spec.ts";
 import { type Judged, judgeAll, slotOf, type Workload } from "../../swarm/tasks/judge.ts";
 import { keepingPrevious } from "../../swarm/tasks/temporary-spec.ts";
 import { forAll, mapBounded } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
 import { parsePlainYaml } from "../../util/text/plain-yaml.ts";
-import { readCatalog } from "../volumes/backup/catalog.ts";
+import { readCatalog, recordBackups } from "../volumes/backup/catalog.ts";
 import type { VolumeBackup } from "../volumes/backup/restic.ts";
+import { wasInUse } from "../volumes/backup/restore-choice.ts";
 import { type Arrivals, restoreCommand, startWaiting, unitOf, type Waiting } from "../volumes/backup/waiting.ts";
 import { type Mounter, type Survey, survey } from "../volumes/survey.ts";
 import { roleOf, serviceIdOf, type VolumeHost } from "../volumes/volume-host.ts";
@@ -80,11 +82,16 @@ export async function haltWithoutData(
         if (isKept || (await forAll(asked, (one) => hasData(one, mount, name, signal))).includes(true)) hasSome = true;
         else lacks.push({ name, machine });
       }
-    return { ...judged, spec, homes, lacks, hasSome };
+    const lost = homes.filter((home) => lacks.some(({ machine }) => machine === machineNameOf(home)));
+    const kept = mayRunOn(judged, spec, homes, lost) ? homes.filter((one) => survives(one) && !lost.includes(one)) : [];
+    const isPartial = kept.length > 0 && kept.length + lost.length === homes.length;
+    return { ...judged, spec, homes, lacks, hasSome, kept: isPartial ? kept : [] };
   });
   // Any write would run a finished job again.
   const unfinished = all.filter((one) => !hasFinished(one));
-  const units = new Set(unfinished.flatMap(({ spec, lacks }) => (lacks.length > 0 ? unitOf(spec) : [])));
+  const units = new Set(
+    unfinished.flatMap(({ spec, lacks, kept }) => (lacks.length > 0 && kept.length === 0 ? unitOf(spec) : [])),
+  );
   const halted = unfinished.filter(({ service, spec, homes, lacks, hasSome }) => {
     // Once stopped, a service might start again on a node without its files.
     const isWithItsData = hasSome || (keptMounts(service).length > 0 && homes.some(survives));
@@ -94,22 +101,44 @@ export async function haltWithoutData(
     halted.flatMap(({ lacks }) => lacks),
     !all.some(({ hasSome }) => hasSome),
   );
-  await forAll(halted, ({ service, homes, lacks }) =>
+  const hostnames = new Set([
+    ...work.nodes.map(({ hostname }) => hostname),
+    ...context.spec.machines.map(({ name }) => name),
+  ]);
+  await forAll(halted, ({ service, homes, lacks, kept }) =>
     despiteConflicts(async () => {
       const now = await engine.services.specs(service.id, signal);
       const node = homes.length > 1 ? "" : (homes[0]?.hostname ?? "unknown");
-      if (now)
-        await engine.services.replaceSpec(now, haltedSpec(keepingPrevious(now), { command, node, lacks }), signal);
+      const others = [...hostnames].filter((name) => name && !kept.some(({ hostname }) => hostname === name));
+      const why = { command, node, lacks, ...(kept.length > 0 && { avoids: others }) };
+      if (now) await engine.services.replaceSpec(now, haltedSpec(keepingPrevious(now), why), signal);
     }),
   );
   if (halted.length === 0) return false;
-  const ids = new Set(halted.map(({ service }) => service.id));
+  const keptBy = new Map(halted.map(({ service, kept }) => [service.id, kept]));
+  const mayStay = (serviceId: string, nodeId: string): boolean =>
+    keptBy.get(serviceId)?.some(({ id }) => !nodeId || id === nodeId) ?? true;
   await until(context, "the swarm did not give up the tasks whose data is missing", signal, async (inner) =>
     (await engine.tasks.history(inner)).every(
-      ({ serviceId, isEnding, state }) => !ids.has(serviceId) || isEnding || /complete|failed|rejected/.test(state),
+      ({ serviceId, nodeId, isEnding, state }) =>
+        mayStay(serviceId, nodeId) || isEnding || /complete|failed|rejected/.test(state),
     ),
   );
   return true;
+}
+
+/** Whether constraints can keep a service off the nodes that have lost its data, while its other tasks stay. */
+function mayRunOn(
+  { service: { goal } }: Judged,
+  spec: RawObject,
+  homes: readonly SwarmNode[],
+  lost: readonly SwarmNode[],
+): boolean {
+  // The successor of a host that belt has not named may have any name.
+  if (goal.isJob || lost.length === 0 || lost.some((one) => String(one.hostname) !== machineNameOf(one))) return false;
+  // A rolling update gets no further than its first task that finds no node.
+  const endsLostTasks = lost.length === 1 && valueAt(spec, "UpdateConfig", "Order") !== "start-first";
+  return goal.isGlobal || (goal.replicas === homes.length && endsLostTasks);
 }
 
 /** Starts the stacks whose data has turned up, as on a disk of a new worker, or has no backup. */
@@ -128,10 +157,11 @@ export async function startWithData(context: ClusterContext, backup: Backup, sig
         (one) => isBackupOf(one, data) && (halt?.node !== "" || one.node === data.machine),
       );
       const newest = backups?.filter(({ at }) => at === backups[0]?.at) ?? [];
-      // The data may have moved after the swarm was backed up.
+      const lastUsed = backups?.find(wasInUse) ?? (newest.length === 1 ? newest[0] : undefined);
+      // The data may have moved after the swarm was backed up. A volume that nothing used may be a stale twin.
       const moved = newest.some(({ node }) => node === data.machine)
         ? undefined
-        : newest.find(({ at }) => data.machine === "" || at > backup.swarm.at);
+        : newest.find((one) => (data.machine === "" || one.at > backup.swarm.at) && one.node === lastUsed?.node);
       const machine = moved?.node ?? data.machine;
       const host = seen.hosts.find(({ name }) => name === machine);
       if (host && !mayBeNew(seen, host, mount) && (await hasData(host, mount, data.name, signal))) {
@@ -158,8 +188,10 @@ async function storedBackups(
   const unknown = (why: string): undefined =>
     void emit(context, { event: "note", message: `all missing data counts as backed up, because ${why}` });
   try {
-    const { backups, newer, store } = await readCatalog(context, signal);
+    const catalog = await readCatalog(context, signal);
+    const { backups, newer, store } = catalog;
     if (newer) throw newer;
+    await recordBackups(context, catalog, signal);
     if (backups.length > 0) return backups;
     // On another host, or below a new .belt, the same path is another folder.
     const mayBeElsewhere =

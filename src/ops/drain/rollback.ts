@@ -8,7 +8,7 @@ import type { Machine } from "../../providers/provider.ts";
 import type { Outcome } from "../../state/result.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { ManagerApi, RawObject, ServiceSpecs, SwarmService } from "../../swarm/engine.ts";
-import { pinnedLike, refuseHalted } from "../../swarm/tasks/data-spec.ts";
+import { haltedSpec, haltOf, pinnedLike, refuseHalted } from "../../swarm/tasks/data-spec.ts";
 import { judgeAll } from "../../swarm/tasks/judge.ts";
 import { isSameSpec } from "../../swarm/tasks/previous-spec.ts";
 import { hasNote, isOwnersUpdate, ownersPrevious, ownersSpec } from "../../swarm/tasks/temporary-spec.ts";
@@ -35,14 +35,17 @@ export async function rollBack(
   const results = new RunResults(context);
   const { machines, manager, service, first, previous } = await checkRollback(context, name, signal);
   const read = () => manager.services.specs(service.id, signal);
+  const halt = haltOf(first.spec);
   // Docker's own rollback has the service's rollback settings, and the former registry login.
-  const isNative = isOwnersUpdate(first) && !hasNote(first);
+  const isNative = isOwnersUpdate(first) && !hasNote(first) && !halt;
   await context.journal.around("update", `${ofService}${name}`, () =>
     despiteConflicts(async () => {
       const now = await read();
       // Also if our write arrived and its answer did not: a second write would reapply the update.
       if (!now || !isSameSpec(now.spec, first.spec)) return;
-      await manager.services.replaceSpec(now, isNative ? "previous" : pinnedLike(previous, now.spec), signal);
+      const own = pinnedLike(previous, now.spec);
+      const spec = halt ? haltedSpec(own, halt) : own;
+      await manager.services.replaceSpec(now, isNative ? "previous" : spec, signal);
     }),
   );
   const now = await read();
@@ -52,7 +55,8 @@ export async function rollBack(
     });
   results.changed = true;
   emit(context, { event: "note", message: `${name} has its previous spec again` });
-  if (service.isReplicated || service.isGlobal)
+  if (halt) emit(context, { event: "note", message: `${name} still waits for its data: ${halt.command}` });
+  else if (service.isReplicated || service.isGlobal)
     await untilRolledBack(context, { manager, service, isNative, timeoutMs }, signal);
   if (hasNote(first)) await endInterrupted(context, { manager }, signal);
   return conclude(context, results, [...machines.values()], `belt docker service ps ${name}`);
@@ -76,7 +80,7 @@ export async function checkRollback(context: LiveCluster, name: string, signal: 
     throw new BeltError("usage.invalid", `${name} has no previous spec`, {
       hint: "The service was never updated, or Docker has already rolled it back, or belt 0.1.0 has moved its tasks since the update. Deploy the spec that you want.",
     });
-  refuseHalted(first.spec);
+  if (!haltOf(first.spec)?.lacks) refuseHalted(first.spec);
   return { machines, manager, service, first, previous };
 }
 

@@ -16,7 +16,7 @@ export function waitOf({ spec, oneShot }: LiveService): Halt | undefined {
 export function waitFor({ services }: LiveStack, spec: RawObject): Halt | undefined {
   const now = services.get(nameOf(spec));
   if (now && (waitOf(now) || !isJob(spec))) return waitOf(now);
-  const other = [...services.values()].map(waitOf).find(Boolean);
+  const other = [...services.values()].map(waitOf).find((halt) => halt && !halt.avoids);
   return other && { ...other, lacks: [] };
 }
 
@@ -31,8 +31,9 @@ export function waitingWarnings(services: Iterable<LiveService>): readonly strin
   const all = [...services];
   const order = all.some(({ spec }) => isMigration(spec)) ? ", and a migration that is due then runs last" : "";
   const byCommand = Map.groupBy(all.filter(waitOf), (one) => waitOf(one)?.command);
+  const titleOf = (one: LiveService): string => (waitOf(one)?.avoids ? `${one.name} on another node` : one.name);
   return [...byCommand].map(
     ([command, some]) =>
-      `no task of ${some.map(({ name }) => name).join(", ")} starts before its data is back${order}: ${command}`,
+      `no task of ${some.map(titleOf).join(", ")} starts before its data is back${order}: ${command}`,
   );
 }

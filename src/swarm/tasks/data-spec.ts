@@ -28,6 +28,10 @@ const haltSchema = z.object({
   lease: z.string().optional(),
   /** Set after a restore of the swarm; empty if it only waits for its stack. `node` is empty if its data was on several. */
   lacks: z.array(lackedSchema).readonly().optional(),
+  /** Set if it keeps running where its data has survived, with one task on each node: the host names of all other nodes. */
+  avoids: z.array(z.string()).readonly().optional(),
+  /** With `avoids`: the owner's limit of replicas per node. */
+  perNode: z.number().optional(),
 });
 
 /** The command that has stopped a service, the node with its data, and how many replicas it had. */
@@ -45,16 +49,24 @@ type Pin = Readonly<z.infer<typeof pinSchema>>;
 
 /** Why a service is stopped. One that somebody has scaled up since is not. */
 export function haltOf(spec: RawObject): Halt | undefined {
-  const isStopped = isScalable(spec) ? replicasIn(spec) === 0 : constraintsOf(spec).includes(nowhere);
-  return isStopped ? noted(spec, haltLabel, haltSchema) : undefined;
+  const halt = noted(spec, haltLabel, haltSchema);
+  if (!halt) return undefined;
+  const isStopped =
+    isScalable(spec) && !halt.avoids
+      ? replicasIn(spec) === 0
+      : barsOf(halt).every((one) => constraintsOf(spec).includes(one));
+  return isStopped ? halt : undefined;
 }
 
-/** A service's spec without tasks. */
+/** A service's spec without tasks, or without tasks on the nodes that it `avoids`. */
 export function haltedSpec(spec: RawObject, why: Omit<Halt, "replicas">): RawObject {
-  const halt = { ...why, replicas: replicasIn(resumedSpec(spec)) };
-  const stopped = isScalable(spec)
-    ? scaled(spec, 0)
-    : constrained(spec, [...constraintsOf(resumedSpec(spec)), nowhere]);
+  const own = resumedSpec(spec);
+  const perNode = why.avoids && objectAt(objectAt(own, "TaskTemplate"), "Placement")["MaxReplicas"];
+  const halt = { ...why, replicas: replicasIn(own), perNode };
+  const stopped =
+    isScalable(own) && !why.avoids
+      ? scaled(own, 0)
+      : constrained(own, [...constraintsOf(own), ...barsOf(why)], isScalable(own) ? { MaxReplicas: 1 } : {});
   return withLabel(stopped, haltLabel, JSON.stringify(halt));
 }
 
@@ -63,8 +75,15 @@ export function resumedSpec(spec: RawObject): RawObject {
   const halt = haltOf(spec);
   const own = withLabel(spec, haltLabel, undefined);
   if (!halt) return own;
-  const constraints = constraintsOf(spec).filter((one) => one !== nowhere);
-  return isScalable(spec) ? scaled(own, halt.replicas) : constrained(own, constraints);
+  if (isScalable(spec) && !halt.avoids) return scaled(own, halt.replicas);
+  const constraints = constraintsOf(spec);
+  // The owner may have the same constraint.
+  for (const bar of barsOf(halt)) constraints.splice(constraints.lastIndexOf(bar), 1);
+  return constrained(own, constraints, halt.avoids && { MaxReplicas: halt.perNode });
+}
+
+function barsOf({ avoids }: Pick<Halt, "avoids">): readonly string[] {
+  return avoids?.map((name) => `node.hostname!=${name}`) ?? [nowhere];
 }
 
 /** @throws BeltError `guard.data` for a halted service: its tasks must not start before its volumes are in place. */
@@ -143,12 +162,12 @@ export function constraintsOf(spec: RawObject): string[] {
   return Array.isArray(Constraints) ? Constraints.map(String) : [];
 }
 
-function constrained(spec: RawObject, constraints: readonly string[]): RawObject {
+function constrained(spec: RawObject, constraints: readonly string[], limits: RawObject = {}): RawObject {
   const template = objectAt(spec, "TaskTemplate");
   const Constraints = constraints.length > 0 ? constraints : undefined;
   return {
     ...spec,
-    TaskTemplate: { ...template, Placement: present({ ...objectAt(template, "Placement"), Constraints }) },
+    TaskTemplate: { ...template, Placement: present({ ...objectAt(template, "Placement"), Constraints, ...limits }) },
   };
 }
 

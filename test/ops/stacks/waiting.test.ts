@@ -30,3 +30,13 @@ it("a deploy keeps waiting services stopped and adds new ones to them, but stops
   expect(haltOf(waitingSpec(live, specOf("new")))).toMatchObject({ lacks: [] });
   expect(waitingSpec(live, specOf("files"))).toBeUndefined();
 });
+
+it("a service that waits on some nodes keeps its replicas, holds up no other, and gets its placement back", () => {
+  const own = { ...specOf("db"), TaskTemplate: { Placement: { Constraints: ["node.hostname!=n3"], MaxReplicas: 2 } } };
+  const once = haltedSpec(own, { ...why, node: "", avoids: ["n1", "n3"] });
+  const spec = haltedSpec(once, haltOf(once));
+  expect(spec).toMatchObject({ Mode: own.Mode, TaskTemplate: { Placement: { MaxReplicas: 1 } } });
+  expect(["n1", "n2"].map((hostname) => fitsOn(spec, { hostname, labels: {} }))).toEqual([false, true]);
+  expect(waitingSpec({ services: new Map([["db", { spec }]]) }, specOf("new"))).toBeUndefined();
+  expect(resumedSpec(spec)).toEqual(own);
+});

@@ -8,8 +8,10 @@ import type { Outcome } from "../../../state/result.ts";
 import { forAll } from "../../../util/async/concurrency.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { nearestName } from "../../../util/text/nearest.ts";
+import { mostRecorded, updateVolumeRecord } from "../record.ts";
 import { hostOf, type Survey, survey } from "../survey.ts";
 import { lackOfRoom, type VolumeHost } from "../volume-host.ts";
+import { seriesIn } from "./history.ts";
 import { boundPath, mountsWith } from "./owners.ts";
 import type { Cast, Rehearsal } from "./rehearse.ts";
 import { isTooOld, type Listing, Restic, type VolumeBackup } from "./restic.ts";
@@ -42,6 +44,21 @@ export async function readCatalog(context: ClusterContext, signal: AbortSignal):
     }
   };
   return await readThrough(likely.filter((_, index) => !lacking[index]));
+}
+
+/** Tells the swarm's record of the backups in the store: a restored swarm knows only those that are older than its own backup. */
+export async function recordBackups(
+  { spec }: ClusterContext,
+  { seen, backups }: Catalog,
+  signal: AbortSignal,
+): Promise<void> {
+  const own = backups.filter(({ cluster }) => cluster === spec.name);
+  if ((own[0]?.at ?? "") <= (seen.record.backups[0]?.at ?? "")) return;
+  const newest = seriesIn(own)
+    .flatMap((series) => series.slice(0, 1))
+    .slice(0, mostRecorded)
+    .map(({ volume, node, machineId, id, at, aliases }) => ({ volume, node, machineId, id, at, aliases }));
+  await updateVolumeRecord(seen.managers, () => ({ backups: newest }), signal);
 }
 
 /** Which backups are meant. */

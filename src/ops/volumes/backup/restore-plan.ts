@@ -9,6 +9,7 @@ import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { belt } from "../../../util/finding.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
+import { bytesText } from "../../../util/text/bytes-text.ts";
 import { whyMisfit, whyUnstoppable } from "../services.ts";
 import { hostOf, type Mounter, mountsAmong, refuseMoving, type Survey, servicesOn } from "../survey.ts";
 import { serviceIdOf, type VolumeHost } from "../volume-host.ts";
@@ -16,6 +17,7 @@ import { type BackupChoice, type Catalog, choose } from "./catalog.ts";
 import { canLoad } from "./load.ts";
 import { boundPath, isLoneDump, isOn, mountsWith, uses } from "./owners.ts";
 import type { VolumeBackup } from "./restic.ts";
+import { describeBackup, meantAmong } from "./restore-choice.ts";
 import { type PathSite, pathSite, requireRoom, type Site, volumeSite } from "./site.ts";
 
 /** What to restore, and where. Without `volumes`: each volume and bind mount of a service that has a backup. */
@@ -64,7 +66,7 @@ export interface Setback {
   readonly error: BeltError;
 }
 
-/** Whether a service runs nowhere until all data of its stack is back. */
+/** Whether a service waits for its data, or for that of its stack. */
 export function isWaiting({ service }: Mounter): boolean {
   return service.goal.awaits !== undefined;
 }
@@ -99,7 +101,7 @@ export async function planDeliveries(
   for (const [volume, twins] of Map.groupBy(chosen, (one) => one.volume))
     await attempt(twins[0]?.node ?? "", [volume], () =>
       placed.push(
-        ...meantAmong(seen, twins, wish).map((backup, _, { length }) =>
+        ...meantAmong(catalog, twins, wish).map((backup, _, { length }) =>
           place(seen, backup, length > 1 ? { node: backup.node } : wish),
         ),
       ),
@@ -107,10 +109,15 @@ export async function planDeliveries(
   for (const { backup } of wish.backup === undefined ? placed : []) {
     // A service that has started on an empty volume is backed up too.
     const earlier = catalog.backups.filter((one) => one.volume === backup.volume && one.at < backup.at);
+    for (const twin of chosen.filter((one) => one.volume === backup.volume && one.method === "idle"))
+      if (!placed.some((one) => one.backup === twin))
+        note(
+          `${backup.volume} is taken from ${describeBackup(backup)}. For its twin from ${describeBackup(twin)}: --backup ${twin.id}`,
+        );
     const former = earlier.find((one) => one.machineId !== backup.machineId);
     if (former)
       note(
-        `the newest backup of ${backup.volume} is ${backup.id}. For the last one from its former machine (${former.node}, ${former.at}): --backup ${former.id}`,
+        `the newest backup of ${backup.volume} is ${backup.id}. For the last one from its former machine (${former.node}, ${former.at}, ${bytesText(former.bytes)}): --backup ${former.id}`,
       );
     const full = backup.shrunkFrom !== undefined && earlier.find((one) => one.shrunkFrom === undefined);
     if (full)
@@ -135,6 +142,9 @@ export async function planDeliveries(
         },
       );
   if (deliveries.length === 0) throwFirst(context, refused);
+  for (const { name, loader } of deliveries.flatMap(({ items }) => items))
+    if (loader && isLoneDump({ volume: name }))
+      note(`${loader.name} loads ${name} while its clients can reach it. Stop them first, or their writes may be lost`);
   // An application may not come up before its database has.
   const rank = ({ items }: Delivery): number => Number(!items.some(({ backup }) => /dump|stop/.test(backup.method)));
   return { deliveries: deliveries.sort((a, b) => rank(a) - rank(b)), refused };
@@ -176,28 +186,6 @@ function omissions(
   );
 }
 
-/** Which of a volume's backups from several machines are meant. A service that waits knows where its data was. */
-function meantAmong(
-  seen: Survey,
-  twins: readonly VolumeBackup[],
-  { node, as }: VolumeRestore,
-): readonly VolumeBackup[] {
-  if (twins.length === 1) return twins;
-  const lacks = as ? [] : seen.services.flatMap(({ spec }) => haltOf(spec)?.lacks ?? []);
-  const meant = twins.filter((one) =>
-    node === undefined ? lacks.some((data) => isBackupOf(one, data) && data.machine === one.node) : one.node === node,
-  );
-  if (meant.length > 0) return meant;
-  const flags = as ? ["--as", as] : ["--replace"];
-  const commands = twins.map(
-    (one) =>
-      `From ${one.node}: ${belt("volume restore", one.volume, "--backup", one.id, ...(node ? ["--node", node] : []), ...flags)}`,
-  );
-  throw new BeltError("usage.invalid", `${twins[0]?.volume} was backed up from several machines`, {
-    hint: commands.join("\n"),
-  });
-}
-
 function place(seen: Survey, backup: VolumeBackup, wish: VolumeRestore): Placed {
   const host = wish.node === undefined ? homeOf(seen, backup, wish) : hostOf(seen, wish.node);
   const name = wish.as ?? backup.volume;
@@ -224,12 +212,16 @@ function homeOf(seen: Survey, backup: VolumeBackup, { as }: VolumeRestore): Volu
   const { volume } = backup;
   const owners = seen.services.filter((one) => uses(one, backup));
   const isVolume = !volume.includes(":");
-  const holders = seen.hosts.filter((host) => (isVolume ? host.get(volume) : owners.some((one) => isOn(one, host))));
+  const halts = owners.flatMap(({ spec }) => haltOf(spec) ?? []);
+  // A namesake on another machine is a twin, or has the data of another task.
+  const isLacked = halts.some(({ lacks }) => lacks?.some(({ machine }) => machine === backup.node));
+  const hasOne = (host: VolumeHost) => (isVolume ? host.get(volume) : owners.some((one) => isOn(one, host)));
+  const holders = isLacked ? [] : seen.hosts.filter(hasOne);
   const used = holders.filter((host) => servicesOn(seen, host, [volume]).length > 0);
   const own = seen.hosts.filter(({ name }) => name === backup.node);
-  const fitting = seen.hosts.filter(
-    ({ node }) => node && isOpen(node) && owners.every(({ spec }) => fitsOn(resumedSpec(spec), node)),
-  );
+  const fitting = seen.hosts
+    .filter(({ node }) => node && isOpen(node) && owners.every(({ spec }) => fitsOn(resumedSpec(spec), node)))
+    .filter((host) => !hasOne(host));
   const isGone = !seen.silent.some(({ name }) => name === backup.node);
   const fresh = owners.some(isWaiting) && isGone ? fitting.slice(0, 1) : [];
   const [host] =
@@ -303,6 +295,11 @@ async function check(
       refuse(name.includes(":") && path === undefined && "no service has that bind mount");
       const foreign = mounts.find((one) => !hasOwnFiles(one));
       refuse(foreign && `its service takes ${name} from ${foreign.options["device"] ?? foreign.driver}`);
+      const serving = own.find((one) => isWaiting(one) && isOn(one, host));
+      refuse(
+        serving && `${serving.name} runs there, on data that was not lost`,
+        `To restore what it lacks: ${serving?.service.goal.haltedBy}`,
+      );
       for (const one of own.filter((service) => !isWaiting(service))) {
         refuse(whyUnstoppable(one, host), "Stop its tasks on that node first.");
         for (const mount of absentVolumes(one, host, names)) {

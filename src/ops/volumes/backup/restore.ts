@@ -5,6 +5,7 @@ import { guardLabelOf } from "../../../core/data/mounts.ts";
 import { conclude } from "../../../core/run/outcome.ts";
 import { RunResults } from "../../../core/run/results.ts";
 import type { Outcome } from "../../../state/result.ts";
+import { haltOf } from "../../../swarm/tasks/data-spec.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { BeltError, isBeltError, messageOf } from "../../../util/errors.ts";
 import { belt } from "../../../util/finding.ts";
@@ -13,7 +14,7 @@ import { runJob } from "../job.ts";
 import { ServiceGroup, usualStartMs } from "../services.ts";
 import type { Mounter } from "../survey.ts";
 import { copyLabels, oldName } from "../volume-host.ts";
-import { type Catalog, readCatalog } from "./catalog.ts";
+import { type Catalog, readCatalog, recordBackups } from "./catalog.ts";
 import { fetchBackup } from "./fetch.ts";
 import { loadDump, loadIsolated, runningContainer } from "./load.ts";
 import { isLoneDump, isOn, mountsWith, uses } from "./owners.ts";
@@ -52,6 +53,11 @@ export async function planRestore(
 ): Promise<readonly RestoredVolume[]> {
   const { deliveries, refused } = await planDeliveries(context, await readCatalog(context, signal), wish, signal);
   noteSetbacks(context, refused);
+  for (const { name, backup, loader } of deliveries.flatMap(({ items }) => items)) {
+    if (!loader || isLoneDump({ volume: name })) continue;
+    const message = `if ${loader.name} cannot load its dump in isolation, its clients can reach it during the load. To try that first: ${belt("volume verify", backup.volume, "--backup", backup.id)}`;
+    emit(context, { event: "note", message });
+  }
   return deliveries.flatMap(volumesOf);
 }
 
@@ -67,6 +73,7 @@ export async function restoreVolumes(
   const { timeoutMs = usualStartMs } = wish;
   const { deliveries, refused } = await planDeliveries(context, catalog, wish, signal);
   if (!wish.replace) refuseReplacing(deliveries.flatMap(volumesOf));
+  await recordBackups(context, catalog, signal);
   const setbacks = [...refused];
   const done: Delivery[] = [];
   for (const delivery of deliveries) {
@@ -182,6 +189,11 @@ async function deliver(delivering: Delivering, signal: AbortSignal): Promise<voi
       if (isLoneDump({ volume: item.name })) return await loadAlone(delivering, { ...item, loader }, signal);
       const why = await loadStaged(delivering, { ...item, loader }, staged, signal);
       if (why === undefined) continue;
+      // Starting it here would take its tasks from the other nodes.
+      if (haltOf(loader.spec)?.node === "")
+        throw new BeltError("volume.failed", `${why}, and ${loader.name} has data on other nodes too`, {
+          hint: `To get the dump as a file in a new volume: ${besideCommand(item.backup, host.name)}`,
+        });
       note(`${why}. So ${loader.name} starts empty and loads the dump itself, and its clients can reach it meanwhile`);
       const text = `find ${quoteArgument(item.stage)}/_data -mindepth 1 -delete`;
       await runJob(context, host.session.connection, { title: `empty ${item.stage}`, text }, signal);
@@ -251,7 +263,7 @@ async function loadAlone(
   const create = quoteCommand(["docker", "volume", "create", `--label=${copyLabels.replaced}=${name}`, kept]);
   const keep = `to=$(docker volume inspect -f '{{.Mountpoint}}' "$(${create})") && mv ${quoteArgument(stage)}/_data/dump "$to/"`;
   await runJob(context, host.session.connection, { title: `create ${kept}`, text: keep }, signal);
-  const message = `the former data of ${name} is in ${kept} as a dump. ${service.name} loads the backup while it runs, so what clients write meanwhile may be lost`;
+  const message = `the former data of ${name} is in ${kept} as a dump`;
   emit(context, { event: "note", machine: host.name, message });
   await recorded(context, name, () => loadDump(context, { host, service, container, stage }, signal));
 }

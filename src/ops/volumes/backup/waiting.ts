@@ -11,6 +11,7 @@ import { haltedSpec, haltOf, type LackedData, pinnedSpec, resumedSpec } from "..
 import { releasedSpec } from "../../../swarm/tasks/temporary-spec.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { belt } from "../../../util/finding.ts";
+import { compressNames } from "../../../util/ranges/ranges.ts";
 import type { InPlace } from "../../stacks/in-place.ts";
 import type { StackOptions } from "../../stacks/types.ts";
 import { waitingWarnings } from "../../stacks/waiting.ts";
@@ -85,7 +86,9 @@ export async function startWaiting(
   const halfway = all.filter(
     ({ halt, unit }) => halt?.command.includes(" restore ") && !halt.lacks && !abandoned.includes(unit),
   );
-  const blocked = new Set([...halfway, ...waiters.filter(({ lacks }) => lacks.length > 0)].map(({ unit }) => unit));
+  const stopped = waiters.filter(({ halt, lacks }) => lacks.length > 0 && !halt.avoids);
+  const blocked = new Set([...halfway, ...stopped].map(({ unit }) => unit));
+  const stays = ({ unit, lacks }: (typeof waiters)[number]): boolean => lacks.length > 0 || blocked.has(unit);
   const missing = waiters.flatMap(({ lacks }) => lacks);
   const isAll =
     restored.length === 0 &&
@@ -93,19 +96,17 @@ export async function startWaiting(
   const next = missing.length > 0 ? restoreCommand(missing, isAll) : halfway[0]?.halt?.command;
   const names = (some: typeof waiters): readonly string[] => some.map(({ name }) => name).sort();
   const groupOf = (some: typeof waiters): ServiceGroup => new ServiceGroup(context, managers, names(some));
-  const { staying = [], starting = [] } = Object.groupBy(waiters, ({ unit }) =>
-    blocked.has(unit) ? "staying" : "starting",
-  );
+  const { staying = [], starting = [] } = Object.groupBy(waiters, (one) => (stays(one) ? "staying" : "starting"));
   // All halts are corrected before anything starts: after an interruption, none may advise replacing data that is in use.
   await groupOf(waiters).change((spec) => {
     const one = waiters.find(({ name }) => name === nameOf(spec));
     if (!one || !haltOf(spec)) return spec;
-    const { name, unit, halt, home, lacks } = one;
-    const command = blocked.has(unit) && next ? next : String(belt("service restart", name));
+    const { name, halt, home, lacks } = one;
+    const command = stays(one) && next ? next : String(belt("service restart", name));
     const own = resumedSpec(spec);
     const isPinned = home !== undefined && !modeOf(spec).startsWith("Global");
     const placed = isPinned ? pinnedSpec(releasedSpec(own), hostNameOf(home, managers.observed.nodes)) : own;
-    return haltedSpec(placed, { command, node: halt.node, lacks });
+    return haltedSpec(placed, { ...halt, command, lacks });
   }, signal);
   const note = (message: string): void => emit(context, { event: "note", message });
   // A job may get only one try, so it comes after the servers.
@@ -116,8 +117,10 @@ export async function startWaiting(
   const failure = typeof verdict === "string" ? verdict : undefined;
   if (failure) note(failure);
   await groupOf(jobs).change(resumedSpec, signal);
-  if (staying.length > 0)
-    note(`stopped until their data is back: ${names(staying).join(", ")}. To restore it: ${next}`);
+  const titles = staying.map(({ name, halt, lacks }) =>
+    halt.avoids ? `${name} on ${compressNames(lacks.map(({ machine }) => machine)) || "some nodes"}` : name,
+  );
+  if (staying.length > 0) note(`stopped until their data is back: ${titles.sort().join(", ")}. To restore it: ${next}`);
   return { started: names(starting), waiting: names(staying), next: staying.length > 0 ? next : undefined, failure };
 }
 
