@@ -1,7 +1,7 @@
 import { rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
-import { must, on, patiently, postgres, pushPostgres } from "../support/database.ts";
+import { folderOf, must, on, patiently, postgres, pushPostgres } from "../support/database.ts";
 import { removeAtProvider } from "../support/remove-at-provider.ts";
 import { managersAndWorkers, openRig, type Rig, starts } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";
@@ -42,7 +42,7 @@ function shop(labels: object, release = "1") {
         environment: { POSTGRES_PASSWORD_FILE: "/etc/group", RELEASE: release },
         volumes: ["pg:/var/lib/postgresql/data"],
         networks: ["net"],
-        deploy: { endpoint_mode: "dnsrr", labels, ...at("node1") },
+        deploy: { endpoint_mode: "dnsrr", labels, ...(labels === methods.dump && at("node1")) },
       },
       migrate: {
         ...client,
@@ -70,11 +70,14 @@ it.each(["stop", "dump"])(
     await using store = await temporaryFolder();
     await using rig = await openRig(
       `loss-${method}`,
-      `${managersAndWorkers(1)}backup: { to: ${store.path}, volumes: {} }\n`,
+      `${managersAndWorkers(1)}pinToData: ${method === "stop"}\nbackup: { to: ${store.path}, volumes: {} }\n`,
     );
     await must(rig, "up --yes");
     await pushPostgres(rig);
     await deploy(rig, "shop", shop(methods[method]));
+    const placement = () => must(rig, "docker service inspect -f {{.Spec.TaskTemplate.Placement.Constraints}} shop_db");
+    const pin = await placement();
+    const [, home] = /== ?(\w+)/.exec(pin);
     // Each row's number is the count of the rows that the writer has found.
     await on(
       rig,
@@ -90,7 +93,7 @@ it.each(["stop", "dump"])(
         .split("\n")
         .filter(Boolean)
         .map(Number);
-    const sql = (query: string) => on(rig, "node1", `docker exec $(docker ps -qf name=shop_db) psql -Atc '${query}'`);
+    const sql = (query: string) => on(rig, home, `docker exec $(docker ps -qf name=shop_db) psql -Atc '${query}'`);
     await expect.poll(async () => (await written()).length, patiently).toBeGreaterThan(5);
     await must(rig, "access add anna --days 3");
     await must(rig, "backup --yes"); // older than the first backup of the volumes
@@ -106,7 +109,7 @@ it.each(["stop", "dump"])(
     await expect.poll(() => running(rig), patiently).toEqual(["writer"]);
     expect(await must(rig, "status --check", 6)).toContain("shop_pg, for which shop_agent, shop_db, shop_web wait");
     const backups = await must(rig, "volume backups --json");
-    expect(await must(rig, "volume backup", 4)).toContain("shop_db waits for its restore");
+    expect(await must(rig, "volume backup")).toContain("shop_db waits for its restore");
     expect(await must(rig, "volume backups --json")).toBe(backups);
     const release = method === "stop" ? "2" : "1";
     expect(await deploy(rig, "shop", shop(methods[method], release))).toContain("starts before its data is back");
@@ -120,7 +123,7 @@ it.each(["stop", "dump"])(
     await must(rig, "service scale shop_web=2");
     await must(rig, "service restart shop_db");
     expect(await running(rig)).toEqual(["writer"]);
-    expect(await on(rig, "node1", "docker volume ls -q")).toBe("");
+    expect(await on(rig, home, "docker volume ls -q")).toBe("");
 
     expect(nextIn(said)).toContain("volume restore --mounted --replace");
     await must(rig, nextIn(said));
@@ -133,6 +136,9 @@ it.each(["stop", "dump"])(
       .poll(() => must(rig, "docker service ls"), patiently)
       .toMatch(/shop_agent +global +2\/2.*shop_web +replicated +2\/2/s);
     await expect.poll(() => sql("select n from runs"), { timeout: 30_000 }).toBe(release === "2" ? "1\n2\n" : "1\n");
+    await deploy(rig, "shop", shop(methods[method], "3"));
+    expect(await placement()).toBe(pin);
+    await expect.poll(() => sql("select count(*) from rows").then(Number), patiently).toBeGreaterThan(since.at(-1));
     await must(rig, /access file of anna .*: (belt .*)/.exec(said)[1]);
     await must(rig, /Exports .*: (belt .*)/.exec(said)[1]);
   },
@@ -215,6 +221,44 @@ it("tasks whose data has survived keep running, and a stale twin takes nobody's 
   expect(await tasksOn("node1")).toEqual(survivors);
   for (const node of ["mg1", "node1"])
     expect(await on(rig, node, `${volumes}; cat */_data/from`)).toBe(`${node}\n`.repeat(3));
+}, 900_000);
+
+it("a pinned service waits when its machine is made again, and follows its backup when that is lost for good", async () => {
+  await using store = await temporaryFolder();
+  const file = `${managersAndWorkers(1)}pinToData: true\nbackup: { to: ${store.path}, volumes: {} }\n`;
+  await using rig = await openRig("loss-node", file);
+  await must(rig, "up --yes");
+  await pushPostgres(rig);
+  const command = ["sh", "-c", "echo start >>/data/starts; sleep 1d"];
+  const deployed = (name: string, RELEASE = "1") => {
+    const own = { endpoint_mode: "dnsrr", labels: { "belt.backup": "live" } };
+    const db = { ...idle, command, user: "0", environment: { RELEASE }, volumes: ["data:/data"], deploy: own };
+    return deploy(rig, name, { services: { db }, volumes: { data: {} } });
+  };
+  const starts = async (node: string) => Number(await on(rig, node, `grep -c . ${folderOf("app_data")}/starts`));
+  await must(rig, "docker node update --availability pause mg1");
+  await deployed("app");
+  await must(rig, "volume backup");
+  await deployed("new");
+  await must(rig, "docker node update --availability active mg1");
+
+  await removeAtProvider(cwdOf(rig), rig.name, "node1");
+  expect(await must(rig, "plan")).toContain("app_db, new_db will not start on node1");
+  const goOn = (said: string) => must(rig, /To go on: (.*)/.exec(said)[1]);
+  const said = await must(rig, "up --yes");
+  await pushPostgres(rig);
+  expect(await on(rig, "node1", "docker volume ls -q")).toBe("");
+  const restored = await goOn(said);
+  expect([await running(rig), await starts("node1")]).toEqual([["app_db"], 2]);
+  await goOn(restored);
+  expect(await running(rig)).toEqual(["app_db", "new_db"]);
+
+  await removeAtProvider(cwdOf(rig), rig.name, "node1");
+  await expect.poll(() => must(rig, "docker service ps app_db"), patiently).toContain("no suitable node");
+  expect(await must(rig, "volume restore --mounted --node mg1 --replace")).toContain("new_db has no backup");
+  await deployed("app", "2");
+  expect(await must(rig, "docker service inspect -f {{.Spec.TaskTemplate.Placement}} app_db")).toContain("==mg1]");
+  expect(await starts("mg1")).toBe(3);
 }, 900_000);
 
 it("a locked single manager starts nothing when its restore is killed, and pins follow to another host", async () => {

@@ -28,6 +28,7 @@ import { diagnose } from "../doctor/ladder/diagnose.ts";
 import { overlayWarnings } from "../membership/engine-guard.ts";
 import { changedKeys } from "./changed-keys.ts";
 import { driftWithFileSystems } from "./file-systems.ts";
+import { lossIn } from "./lost-data.ts";
 import { blockersOf } from "./preflight.ts";
 import { closedAhead, leftoversAhead, shortagesAhead } from "./services-ahead.ts";
 
@@ -88,6 +89,7 @@ export async function planFor(
     closedAhead(context, proposal, signal),
   ]);
   const refusals = blockers.flatMap((blocker) => asRequirement(spec, blocker));
+  const loss = await lossIn(context, proposal, signal);
   const others = [
     ...alike,
     ...ahead.findings,
@@ -100,7 +102,8 @@ export async function planFor(
     ...evenManagers(context, seen),
     ...changedKeys(context, seen),
     ...(await unreserved(context, seen, signal)),
-    ...(await strandedAhead(context, proposal, signal)),
+    ...(loss ? [warning("data.stranded", "data", loss.message, `afterwards: ${loss.command}`)] : []),
+    ...(await strandedAhead(context, proposal, loss?.services ?? [], signal)),
     ...(await supersedes(context, seen, signal)),
   ];
   const plan = {
@@ -277,6 +280,7 @@ async function supersedes(
 async function strandedAhead(
   context: ClusterContext,
   { changes, observed }: Proposal,
+  halted: readonly string[],
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
   const created = namesWith(changes, "create");
@@ -290,7 +294,8 @@ async function strandedAhead(
     .filter(({ name }) => created.has(name))
     .map((machine) => nodeToBe(machine, nodes));
   return strandedIn({ services, history, nodes }).flatMap((stranded): readonly Finding[] => {
-    const { name, constraints } = stranded.service;
+    const { name, constraints, goal } = stranded.service;
+    if (goal.awaits || halted.includes(name)) return [];
     const getsData = (machine: string): boolean =>
       stranded.vacant.some((node) => machineNameOf(node) === machine) &&
       keptMounts(stranded.service).every(({ source, device }) =>

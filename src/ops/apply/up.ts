@@ -26,6 +26,7 @@ import { wayBackAfter } from "../rollout/history.ts";
 import { diagnoseFailures } from "./diagnose-failures.ts";
 import { execute } from "./execute.ts";
 import { driftWithFileSystems } from "./file-systems.ts";
+import { lossIn } from "./lost-data.ts";
 import { enforcePreflight } from "./preflight.ts";
 
 /** The reads of a plan that was just shown. A run without changes reuses them; a run with changes observes again. */
@@ -38,6 +39,8 @@ export interface RecentReads {
 /** The options of `up`, which runs while the cluster's lock is held. */
 interface UpOptions extends Approval, Selection, Saving {
   readonly recent?: RecentReads | undefined;
+  /** Whether services wait for data that was lost with a machine. A watcher and a restore see to that themselves. */
+  readonly guardsLostData?: boolean;
 }
 
 /**
@@ -48,7 +51,7 @@ interface UpOptions extends Approval, Selection, Saving {
  */
 export async function up(context: ClusterContext, options: UpOptions, signal: AbortSignal): Promise<Outcome> {
   const results = new RunResults(context, stoppedInstead(context, signal));
-  const machines = await applyFile(context, options, results, signal);
+  const machines = await applyFile(context, { ...options, guardsLostData: true }, results, signal);
   await diagnoseFailures(context, results, signal);
   const { journal } = context;
   const isRolling = journal.state.rollouts.last?.fence !== journal.earlierRollouts.last?.fence;
@@ -60,7 +63,7 @@ export async function up(context: ClusterContext, options: UpOptions, signal: Ab
 /** Does the work of {@link up} as a part of another command. Resolves with the machines that were brought up. */
 export async function applyFile(
   context: ClusterContext,
-  { only, onlyAdds, recent, save, ...approval }: UpOptions,
+  { only, onlyAdds, recent, save, guardsLostData, ...approval }: UpOptions,
   results: RunResults,
   signal: AbortSignal,
 ): Promise<readonly Machine[]> {
@@ -70,7 +73,11 @@ export async function applyFile(
   await enforcePreflight({ ...proposal, context, approval }, signal);
   await requireNodesDown(context, proposal, signal);
   await requireAuthority(context, proposal, !only && !onlyAdds);
-  return (await execute(context, proposal, { approval, results, readings, only, save }, signal)).running;
+  const loss = guardsLostData ? await lossIn(context, proposal, signal) : undefined;
+  await loss?.halt();
+  const { running } = await execute(context, proposal, { approval, results, readings, only, save }, signal);
+  if (loss) emit(context, { event: "note", message: `${loss.message}. To go on: ${loss.command}` });
+  return running;
 }
 
 /** Replaces a lost CA only in a run over all machines, which leaves no engine behind with it. @throws BeltError `state.lost` */

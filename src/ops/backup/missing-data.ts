@@ -1,6 +1,6 @@
 /**
  * Finds the services whose data a restored swarm lacks. They are halted before the swarm starts, when neither all machines nor the store can
- * be asked; what proves needless once the cluster is up is then started.
+ * be asked; what proves needless once the cluster is up is then started. Also finds those whose data has gone with a machine of a running swarm.
  */
 import path from "node:path";
 import { answerDeadlineMs, type ClusterContext, emit, reach } from "../../core/context.ts";
@@ -14,19 +14,28 @@ import { until } from "../../core/run/node-wait.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Backup } from "../../state/bundle.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
-import type { Engine, RawObject, SwarmNode } from "../../swarm/engine.ts";
+import type { Engine, ManagerApi, RawObject, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { valueAt } from "../../swarm/stacks/spec.ts";
-import { haltedSpec, haltOf, type LackedData } from "../../swarm/tasks/data-spec.ts";
+import { fitsOn, valueAt } from "../../swarm/stacks/spec.ts";
+import { constraintsOf, haltedSpec, haltOf, type LackedData, namesNode } from "../../swarm/tasks/data-spec.ts";
 import { type Judged, judgeAll, slotOf, type Workload } from "../../swarm/tasks/judge.ts";
 import { keepingPrevious } from "../../swarm/tasks/temporary-spec.ts";
 import { forAll, mapBounded } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
 import { parsePlainYaml } from "../../util/text/plain-yaml.ts";
 import { readCatalog, recordBackups } from "../volumes/backup/catalog.ts";
 import type { VolumeBackup } from "../volumes/backup/restic.ts";
 import { wasInUse } from "../volumes/backup/restore-choice.ts";
-import { type Arrivals, restoreCommand, startWaiting, unitOf, type Waiting } from "../volumes/backup/waiting.ts";
+import {
+  type Arrivals,
+  nextCommand,
+  restoreCommand,
+  startWaiting,
+  unitOf,
+  type Waiting,
+} from "../volumes/backup/waiting.ts";
+import { readVolumeRecord } from "../volumes/record.ts";
 import { type Mounter, type Survey, survey } from "../volumes/survey.ts";
 import { roleOf, serviceIdOf, type VolumeHost } from "../volumes/volume-host.ts";
 import { backupFolder, backupsIn } from "./store.ts";
@@ -101,19 +110,7 @@ export async function haltWithoutData(
     halted.flatMap(({ lacks }) => lacks),
     !all.some(({ hasSome }) => hasSome),
   );
-  const hostnames = new Set([
-    ...work.nodes.map(({ hostname }) => hostname),
-    ...context.spec.machines.map(({ name }) => name),
-  ]);
-  await forAll(halted, ({ service, homes, lacks, kept }) =>
-    despiteConflicts(async () => {
-      const now = await engine.services.specs(service.id, signal);
-      const node = homes.length > 1 ? "" : (homes[0]?.hostname ?? "unknown");
-      const others = [...hostnames].filter((name) => name && !kept.some(({ hostname }) => hostname === name));
-      const why = { command, node, lacks, ...(kept.length > 0 && { avoids: others }) };
-      if (now) await engine.services.replaceSpec(now, haltedSpec(keepingPrevious(now), why), signal);
-    }),
-  );
+  await haltAll(context, engine, { halted, nodes: work.nodes, command }, signal);
   if (halted.length === 0) return false;
   const keptBy = new Map(halted.map(({ service, kept }) => [service.id, kept]));
   const mayStay = (serviceId: string, nodeId: string): boolean =>
@@ -125,6 +122,100 @@ export async function haltWithoutData(
     ),
   );
   return true;
+}
+
+/** A service to halt, and the nodes on which it keeps running. */
+interface Halting extends Pick<Judged, "service"> {
+  readonly homes: readonly SwarmNode[];
+  readonly kept: readonly SwarmNode[];
+  readonly lacks: readonly LackedData[];
+}
+
+async function haltAll(
+  context: ClusterContext,
+  engine: ManagerApi,
+  {
+    halted,
+    nodes,
+    command,
+  }: { readonly halted: readonly Halting[]; readonly nodes: readonly SwarmNode[]; readonly command: string },
+  signal: AbortSignal,
+): Promise<void> {
+  const hostnames = new Set([
+    ...nodes.map(({ hostname }) => hostname),
+    ...context.spec.machines.map(({ name }) => name),
+  ]);
+  await forAll(halted, ({ service, homes, lacks, kept }) =>
+    despiteConflicts(async () => {
+      const now = await engine.services.specs(service.id, signal);
+      const node = homes.length > 1 ? "" : (homes[0]?.hostname ?? "unknown");
+      const others = [...hostnames].filter((name) => name && !kept.some(({ hostname }) => hostname === name));
+      const why = { command, node, lacks, ...(kept.length > 0 && { avoids: others }) };
+      if (now) await engine.services.replaceSpec(now, haltedSpec(keepingPrevious(now), why), signal);
+    }),
+  );
+}
+
+/** The services whose data has gone with some machines of a swarm that is still running. */
+export interface Loss {
+  readonly services: readonly string[];
+  readonly message: string;
+  /** The command that lets them start. */
+  readonly command: string;
+  halt(): Promise<void>;
+}
+
+/** Finds the services that would start empty on the successors of these nodes. Halting them stops no task that runs. */
+export async function lossWith(
+  context: ClusterContext,
+  manager: ManagerApi,
+  gone: readonly SwarmNode[],
+  signal: AbortSignal,
+): Promise<Loss | undefined> {
+  const [work, { backups }] = await Promise.all([readEvidence(manager, signal), readVolumeRecord(manager, signal)]);
+  const due = judgeAll(work).filter(
+    (one) => one.service.goal.replicas > 0 && !one.service.goal.isJob && !hasFinished(one) && !one.service.goal.awaits,
+  );
+  const each = await forAll(due, async (judged): Promise<readonly Halting[]> => {
+    const { service } = judged;
+    const spec = (await manager.services.specs(service.id, signal))?.spec ?? {};
+    // The swarm forgets the tasks of a node that has been down for a day.
+    const homes = constraintsOf(spec).some(namesNode)
+      ? gone.filter((one) => fitsOn(spec, one))
+      : homesOf(judged, spec, work);
+    const lost = homes.filter((home) => gone.some(({ id }) => id === home.id));
+    const kept = homes.filter((home) => !lost.includes(home));
+    const isPinned = context.spec.pinToData && service.isReplicated && homes.length === 1;
+    const lacks = lost.map(machineNameOf).flatMap((machine) =>
+      restorableData(spec).flatMap((data): readonly LackedData[] => {
+        const path = data.mount?.hostPath ?? "";
+        const isOnDisk = diskMountsOf(context.spec, machine).some((disk) => isBelow(path, disk));
+        if (isOnDisk || !mayBeBackedUp(spec, data, [])) return [];
+        const own = backups.filter((one) => isBackupOf(one, data) && (homes.length === 1 || one.node === machine));
+        if (own.length > 0) return [...new Set(own.map(({ volume }) => volume))].map((name) => ({ name, machine }));
+        return isPinned ? [{ name: data.name, machine, hasNoBackup: true }] : [];
+      }),
+    );
+    const mayHalt = kept.length === 0 || mayRunOn(judged, spec, homes, lost);
+    return lacks.length > 0 && mayHalt ? [{ service, homes, kept, lacks }] : [];
+  });
+  const halted = each.flat();
+  const command = nextCommand(
+    halted.map(({ service: { name }, lacks }) => ({ name, lacks })),
+    false,
+  );
+  if (command === undefined) return undefined;
+  const services = halted.map(({ service }) => service.name).sort();
+  const lacks = halted.flatMap((one) => one.lacks);
+  const data = new Set(lacks.map(({ name, hasNoBackup }) => (hasNoBackup ? `${name} (no backup)` : name)));
+  const machines = compressNames([...new Set(lacks.map(({ machine }) => machine))]);
+  const message = `${services.join(", ")} will not start on ${machines} without the data that was lost there: ${[...data].join(", ")}`;
+  return {
+    services,
+    message,
+    command,
+    halt: () => haltAll(context, manager, { halted, nodes: work.nodes, command }, signal),
+  };
 }
 
 /** Whether constraints can keep a service off the nodes that have lost its data, while its other tasks stay. */

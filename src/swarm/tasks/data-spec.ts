@@ -15,7 +15,7 @@ const pinLabel = "belt.pinned";
 /** No node meets this constraint. It halts global services and jobs, which cannot be scaled. */
 const nowhere = `node.labels.${haltLabel}==never`;
 
-const lackedSchema = z.object({ name: z.string(), machine: z.string() });
+const lackedSchema = z.object({ name: z.string(), machine: z.string(), hasNoBackup: z.boolean().optional() });
 
 /** Missing data: the name of its backups, and the machine that had it, if that is known. */
 export type LackedData = Readonly<z.infer<typeof lackedSchema>>;
@@ -26,7 +26,7 @@ const haltSchema = z.object({
   replicas: z.number(),
   /** The name of the lease that the command renews while it lives. Without one, it holds the cluster's lock. */
   lease: z.string().optional(),
-  /** Set after a restore of the swarm; empty if it only waits for its stack. `node` is empty if its data was on several. */
+  /** Set after the loss of the swarm or of a machine; empty if it only waits for its stack. `node` is empty if its data was on several. */
   lacks: z.array(lackedSchema).readonly().optional(),
   /** Set if it keeps running where its data has survived, with one task on each node: the host names of all other nodes. */
   avoids: z.array(z.string()).readonly().optional(),

@@ -1,4 +1,4 @@
-/** Services that wait for their data after a restore of the swarm. Their halts say what they lack, and nothing else records it. */
+/** Services that wait for their data after the loss of the swarm or of a machine. Their halts say what they lack, and nothing else records it. */
 
 import { emit, type LiveCluster } from "../../../core/context.ts";
 import { isSourceOf } from "../../../core/data/mounts.ts";
@@ -55,6 +55,17 @@ export function restoreCommand(lacks: readonly LackedData[], isAll: boolean): st
   return String(belt("volume restore", ...[...new Set(lacks.map(({ name }) => name))].sort(), "--replace"));
 }
 
+/** The command with which services that lack data go on. What has no backup is given up last, since that starts whole stacks. */
+export function nextCommand(
+  services: readonly { readonly name: string; readonly lacks: readonly LackedData[] }[],
+  isAll: boolean,
+): string | undefined {
+  const stored = services.flatMap(({ lacks }) => lacks.filter(({ hasNoBackup }) => !hasNoBackup));
+  if (stored.length > 0) return restoreCommand(stored, isAll);
+  const names = services.flatMap(({ name, lacks }) => (lacks.length > 0 ? name : [])).sort();
+  return names.length > 0 ? String(belt("service restart", ...names, "--allow-data-loss")) : undefined;
+}
+
 /** Starts each stack whose data is complete now, and says what the others still wait for. */
 export async function startWaiting(
   context: LiveCluster,
@@ -89,11 +100,10 @@ export async function startWaiting(
   const stopped = waiters.filter(({ halt, lacks }) => lacks.length > 0 && !halt.avoids);
   const blocked = new Set([...halfway, ...stopped].map(({ unit }) => unit));
   const stays = ({ unit, lacks }: (typeof waiters)[number]): boolean => lacks.length > 0 || blocked.has(unit);
-  const missing = waiters.flatMap(({ lacks }) => lacks);
   const isAll =
     restored.length === 0 &&
     waiters.every(({ halt, unit }) => blocked.has(unit) && halt.command === restoreCommand([], true));
-  const next = missing.length > 0 ? restoreCommand(missing, isAll) : halfway[0]?.halt?.command;
+  const next = nextCommand(waiters, isAll) ?? halfway[0]?.halt?.command;
   const names = (some: typeof waiters): readonly string[] => some.map(({ name }) => name).sort();
   const groupOf = (some: typeof waiters): ServiceGroup => new ServiceGroup(context, managers, names(some));
   const { staying = [], starting = [] } = Object.groupBy(waiters, (one) => (stays(one) ? "staying" : "starting"));
@@ -120,7 +130,7 @@ export async function startWaiting(
   const titles = staying.map(({ name, halt, lacks }) =>
     halt.avoids ? `${name} on ${compressNames(lacks.map(({ machine }) => machine)) || "some nodes"}` : name,
   );
-  if (staying.length > 0) note(`stopped until their data is back: ${titles.sort().join(", ")}. To restore it: ${next}`);
+  if (staying.length > 0) note(`stopped until their data is back: ${titles.sort().join(", ")}. To go on: ${next}`);
   return { started: names(starting), waiting: names(staying), next: staying.length > 0 ? next : undefined, failure };
 }
 

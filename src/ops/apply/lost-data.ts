@@ -1,0 +1,27 @@
+import type { ClusterContext } from "../../core/context.ts";
+import { observedManagers } from "../../core/observe/manager-client.ts";
+import { looseNodes } from "../../core/plan/findings.ts";
+import { lostDataLabel } from "../../core/plan/owned-labels.ts";
+import { namesWith, type Proposal } from "../../core/plan/proposal.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
+import type { Loss } from "../backup/missing-data.ts";
+
+/** The services that must wait for their data if a proposal makes lost machines again. */
+export async function lossIn(
+  context: ClusterContext,
+  { changes, observed }: Proposal,
+  signal: AbortSignal,
+): Promise<Loss | undefined> {
+  if (!context.spec.backup?.volumes && !context.spec.pinToData) return undefined;
+  const created = namesWith(
+    changes.filter(({ adopts }) => !adopts),
+    "create",
+  );
+  // The successor of a node that a watcher has marked stays drained.
+  const lost = looseNodes(observed).filter(
+    (node) => created.has(machineNameOf(node)) && !(lostDataLabel in node.labels),
+  );
+  const managers = lost.length > 0 && (await observedManagers(context, observed, signal));
+  if (!managers) return undefined;
+  return await (await import("../backup/missing-data.ts")).lossWith(context, managers, lost, signal);
+}
