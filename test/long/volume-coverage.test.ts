@@ -1,4 +1,4 @@
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { open, writeFile } from "node:fs/promises";
 import { createServer, request } from "node:http";
@@ -100,6 +100,17 @@ it("dumps a database on a data disk, and keeps good backups from failed, collaps
   expect(await must(rig, accept)).toContain("removed what keep");
   expect(await must(rig, "status --check")).not.toContain("shrunk");
   await client.expectAllRows();
+});
+
+it("waits for another restic that has locked the store", async () => {
+  const env = { ...process.env, RESTIC_PASSWORD: (await rig.belt("volume", "key")).stdout };
+  const folder = path.resolve(rig.state, "../../backups/volumes");
+  using other = spawn("restic", ["--no-cache", "-r", folder, "backup", "--stdin"], { env });
+  await expect.poll(async () => String(await restic("list", "locks", "--no-lock")), patiently).not.toBe("");
+  const running = rig.start("volume", "backup", "--json");
+  await running.event((event) => event.event === "note" && event.message.includes("is locked by a restic on"));
+  other.stdin.end("data");
+  expect(await running.ended).toMatchObject({ code: 0 });
 });
 
 /** Backs up with a pause, and calls `then` as it begins. */

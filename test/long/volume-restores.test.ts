@@ -86,6 +86,9 @@ it("PostgreSQL gets its roles and databases back, and no acknowledged row vanish
   expect(await taskOf("shop_db")).toBe(task);
   await client.expectAllRows();
 
+  await shop({ "belt.backup.load": "psql -q shop" });
+  expect(await must(rig, "volume verify")).toMatch(/role "app" does not exist.*data may be missing.*only compared/s);
+
   await shop();
   const backedUp = await client.committed();
   await must(rig, "volume backup");

@@ -47,7 +47,7 @@ export async function writeDraft(
     ? dumpScript(backup, dump)
     : filesScript(ofFiles, hostPath ?? host.pathOf(volume), method !== "idle" && !first);
   const text = first ? `${pace.whileStopped}\n${script}` : script;
-  const fields = await restic.run({ title: `back up ${visibleLine(volume)}`, text }, signal);
+  const fields = await restic.run({ title: `back up ${visibleLine(volume)}`, text }, signal, first ? 0 : undefined);
   for (const line of fields.get("warning") ?? [])
     warn(visibleLine(`check the dump command of ${source.service}: ${line}`));
   const id = field(fields, "id");

@@ -45,12 +45,20 @@ interface Load extends Pick<Trial, "host" | "service"> {
 const pipedBytes = 8 * 2 ** 20;
 const stalled = "the load command made no headway";
 
-/** Loads the dump of a stage in a container. @throws BeltError `volume.failed` */
+/** What every load of a plain `pg_dumpall` into a new server prints. */
+const harmless = /(?:role|database) "[^"]*" already exists|current user cannot be dropped/;
+
+/**
+ * Loads the dump of a stage in a container.
+ *
+ * @returns a doubt about a load that has exited with 0.
+ * @throws BeltError `volume.failed`
+ */
 export async function loadDump(
   context: LiveCluster,
   { host, service, container, stage, patienceMs }: Load,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<string | undefined> {
   const command = strictCommand(guardLabelOf(service.spec, backupLabels.load) ?? "");
   const seconds = Math.ceil((patienceMs ?? 0) / 1000);
   const text = `${quoteCommand(["docker", "exec", "-i", container, ...command])} <${quoteArgument(stage)}/dump >/dev/null & load=$!
@@ -63,14 +71,20 @@ wait $load`;
   const job = { title: `load the dump of ${service.name}`, text };
   const { output } = await runJob(context, host.session.connection, job, signal);
   // psql, for one, exits with 0 after errors unless it is told otherwise.
-  for (const line of output.split("\n").filter(Boolean).slice(-5))
+  const lines = output.split("\n").filter(Boolean);
+  const errors = lines.filter((line) => /(?:^|[ :])error(?: \d+[^:]*)?:/i.test(line) && !harmless.test(line));
+  for (const line of errors.length > 0 ? errors.slice(0, 5) : lines.slice(-5))
     emit(context, { event: "note", message: `${service.name}: ${visibleLine(line.slice(0, 300))}` });
+  if (errors.length === 0) return undefined;
+  const message = `the load command of ${service.name} exited with 0 after ${errors.length === 1 ? "an error" : `${errors.length} errors`}, so data may be missing`;
+  emit(context, { event: "note", message: `${message}. Make it stop at an error; for psql: -v ON_ERROR_STOP=1` });
+  return message;
 }
 
 /**
  * Loads the dump of a stage in a throwaway task. If the result `isKept`, the task is shut down in order, so that the stage has it all.
  *
- * @returns why this service cannot do that in isolation, which says nothing against the dump.
+ * @returns why this service cannot do that in isolation, which says nothing against the dump; for a rehearsal, also a doubt about the load.
  * @throws BeltError `volume.failed` if the load fails, `task.failed`
  */
 export async function loadIsolated(
@@ -103,7 +117,8 @@ say file "$(find _data -type f -printf x -quit)"`;
       if (start.state === "exited") return failedStart;
       try {
         // A command that waits for another host would do so for ever.
-        await loadDump(context, { ...trial, container, patienceMs: Math.max(timeoutMs, 60_000) }, signal);
+        const doubt = await loadDump(context, { ...trial, container, patienceMs: Math.max(timeoutMs, 60_000) }, signal);
+        if (!isKept) return doubt;
       } catch (error) {
         if (!isBeltError(error, "volume.failed")) throw error;
         if (unreachable.test(error.message)) return `the load command needs another host (${error.message})`;
@@ -111,7 +126,7 @@ say file "$(find _data -type f -printf x -quit)"`;
         if (start.state === "unready" && !isKept) return `${failedStart} (${error.message})`;
         throw error;
       }
-      return isKept ? await shutDown(container) : undefined;
+      return await shutDown(container);
     },
     signal,
   );

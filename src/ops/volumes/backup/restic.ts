@@ -111,6 +111,9 @@ export function listingOf(snapshots: z.infer<typeof snapshotsSchema>, store: str
   return { backups: having(wholeTag), drafts: having(draftTag), newer };
 }
 
+const lockPatienceMs = 180_000;
+const locked = "is locked by a restic";
+
 /** restic on one machine, with the cluster's repository. */
 export class Restic {
   readonly #context: LiveCluster;
@@ -121,8 +124,32 @@ export class Restic {
     [this.#context, this.#store, this.host] = [context, store, host];
   }
 
-  /** Runs a job in which `restic` is called once. It fails if that stalls: see {@link boundedRestic}. */
-  async run({ title, text }: Job, signal: AbortSignal): Promise<Fields> {
+  /**
+   * Runs a job in which `restic` is called once. It fails if that stalls: see {@link boundedRestic}.
+   *
+   * @param patienceMs how long it is repeated while another restic has locked the repository.
+   */
+  async run(job: Job, signal: AbortSignal, patienceMs = lockPatienceMs): Promise<Fields> {
+    const { clock, random } = this.#context.deps;
+    const untilMs = clock.elapsed() + patienceMs;
+    for (;;)
+      try {
+        return await this.#runOnce(job, signal);
+      } catch (cause) {
+        if (!isBeltError(cause, "volume.failed") || !/already locked|`unlock` command/.test(cause.message)) throw cause;
+        const [, holder = "another host"] = /by PID \d+ on (\S+)/.exec(cause.message) ?? [];
+        const what = `${this.#store.name} ${locked} on ${holder}`;
+        if (clock.elapsed() >= untilMs)
+          throw new BeltError("volume.failed", `${this.host.name}: cannot ${job.title}: ${what}`, {
+            hint: "Run the same command again when that has ended. The lock of a host that was lost expires after 30 minutes.",
+            cause,
+          });
+        emit(this.#context, { event: "note", message: `waiting: ${what}` });
+        await clock.sleep(10_000 * (1 + random()), signal);
+      }
+  }
+
+  async #runOnce({ title, text }: Job, signal: AbortSignal): Promise<Fields> {
     const { connection } = this.host.session;
     const { setup, folder } = this.#store;
     let [served, told] = [0, 0];
@@ -240,6 +267,11 @@ say damaged yes`;
 /** Whether restic was ended because it made no progress. */
 export function isStall(error: unknown): error is BeltError {
   return isBeltError(error, "volume.failed") && error.message.includes(stalled);
+}
+
+/** Whether another restic has kept the repository locked for longer than belt waits. */
+export function isLocked(error: unknown): boolean {
+  return isBeltError(error, "volume.failed") && error.message.includes(locked);
 }
 
 const tooOld = "its restic is too old for the format of the repository";

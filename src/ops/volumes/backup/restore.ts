@@ -269,7 +269,7 @@ async function loadAlone(
 }
 
 /** An open intent makes `status` say so, if belt is killed while a database is half loaded. */
-async function recorded({ journal }: ClusterContext, name: string, work: () => Promise<void>): Promise<void> {
+async function recorded({ journal }: ClusterContext, name: string, work: () => Promise<unknown>): Promise<void> {
   const on = `volume ${name}`;
   await journal.around("update", on, work);
   await journal.closeOpen((intent) => intent.on === on);

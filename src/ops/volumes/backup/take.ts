@@ -19,7 +19,7 @@ import { coverageFindings } from "./coverage.ts";
 import { type Drafting, writeDraft } from "./draft.ts";
 import { collapseOf, expiredOf, seriesIn } from "./history.ts";
 import { resumeAbandoned, whileStopped, whileUnused } from "./pause.ts";
-import { draftTag, isStall, Restic, type VolumeBackup, wholeTag } from "./restic.ts";
+import { draftTag, isLocked, isStall, Restic, type VolumeBackup, wholeTag } from "./restic.ts";
 import { methodsOf, mountedAs, select, type Unit } from "./select.ts";
 import { storeOf } from "./store.ts";
 
@@ -131,10 +131,11 @@ export async function backUpVolumes(
   const written = new Map<VolumeBackup, Restic>();
   for (const restic of restics)
     await attempt(restic.host.name, async () => {
+      if (results.failures.some(({ error }) => isLocked(error))) return;
       // After a stall, the machine's other volumes would each wait as long.
       const unlessStalled = (work: Promise<unknown>) =>
         work.catch((error: unknown) =>
-          isStall(error) ? Promise.reject(error) : attempt(restic.host.name, () => work),
+          isStall(error) || isLocked(error) ? Promise.reject(error) : attempt(restic.host.name, () => work),
         );
       const mend = async (): Promise<void> => {
         readsAll = await restic.isDamaged(signal);
