@@ -221,6 +221,13 @@ it("tasks whose data has survived keep running, and a stale twin takes nobody's 
   expect(await tasksOn("node1")).toEqual(survivors);
   for (const node of ["mg1", "node1"])
     expect(await on(rig, node, `${volumes}; cat */_data/from`)).toBe(`${node}\n`.repeat(3));
+
+  await on(rig, "mg1", keeper("staging", "source=staging", "--constraint node.role==worker"));
+  await expect.poll(() => tasksOn("node1"), patiently).toHaveLength(3);
+  await on(rig, "node1", "docker volume rm db");
+  await must(rig, "volume backup db");
+  await must(rig, "volume restore db --as staging --replace");
+  expect(await on(rig, "node1", `cat ${folderOf("staging")}/from`)).toBe("mg1\n");
 }, 900_000);
 
 it("a pinned service waits when its machine is made again, and follows its backup when that is lost for good", async () => {

@@ -209,8 +209,11 @@ function place(seen: Survey, backup: VolumeBackup, wish: VolumeRestore): Placed 
 }
 
 function homeOf(seen: Survey, backup: VolumeBackup, { as }: VolumeRestore): VolumeHost {
-  const { volume } = backup;
-  const owners = seen.services.filter((one) => uses(one, backup));
+  // The volume of another service, as of a staging database, is replaced where that service has it.
+  const isOthers = as !== undefined && seen.services.some((one) => uses(one, { volume: as }));
+  const data = isOthers ? { volume: as } : backup;
+  const { volume } = data;
+  const owners = seen.services.filter((one) => uses(one, data));
   const isVolume = !volume.includes(":");
   const halts = owners.flatMap(({ spec }) => haltOf(spec) ?? []);
   // A namesake on another machine is a twin, or has the data of another task.
@@ -225,7 +228,9 @@ function homeOf(seen: Survey, backup: VolumeBackup, { as }: VolumeRestore): Volu
   const isGone = !seen.silent.some(({ name }) => name === backup.node);
   const fresh = owners.some(isWaiting) && isGone ? fitting.slice(0, 1) : [];
   const [host] =
-    [used, holders, ...(holders.length === 0 || as ? [own, fresh] : [])].find((some) => some.length === 1) ?? [];
+    [used, holders, ...(holders.length === 0 || (as && !isOthers) ? [own, fresh] : [])].find(
+      (some) => some.length === 1,
+    ) ?? [];
   if (host) return host;
   const why =
     holders.length > 0
@@ -233,7 +238,7 @@ function homeOf(seen: Survey, backup: VolumeBackup, { as }: VolumeRestore): Volu
       : `${backup.node} is gone, or does not answer`;
   const example = (holders[0] ?? fitting[0] ?? seen.hosts[0])?.name ?? "NODE";
   throw new BeltError("usage.invalid", `it is not clear where to restore ${volume}: ${why}`, {
-    hint: `Name a machine, for example: ${belt("volume restore", volume, "--backup", backup.id, "--node", example, ...(as ? ["--as", as] : ["--replace"]))}`,
+    hint: `Name a machine, for example: ${belt("volume restore", backup.volume, "--backup", backup.id, "--node", example, ...(as ? ["--as", as] : []), ...(as && !isOthers ? [] : ["--replace"]))}`,
   });
 }
 

@@ -113,18 +113,15 @@ export async function backUpVolumes(
   for (const { name } of names.length === 0 ? seen.silent : []) await attempt(name, async () => hostOf(seen, name));
   for (const { from, volumes } of names.length === 0 ? seen.record.moves : [])
     await attempt(from, async () => refuseMoving(seen, volumes));
-  for (const { name, service } of names.length === 0 ? seen.services : []) {
-    const { awaits = [], haltedBy } = service.goal;
-    if (awaits.length === 0) continue;
-    const error = new BeltError("guard.data", `${name} waits for its restore`, { hint: `Run: ${haltedBy}` });
-    results.report(seen.managers.observed.leader.name, "volumes", error);
-  }
   const restics: Restic[] = [];
   const writers = [...new Set(units.map((unit) => unit.host))].map((host) => new Restic(context, store, host));
   for (const restic of writers)
     await attempt(restic.host.name, () => restic.prepare(writers, signal).then(() => restics.push(restic)));
   const warnings: string[] = [];
   const warn = (message: string): void => void warnings.push(message);
+  for (const { name, service } of names.length === 0 ? seen.services : [])
+    if (service.goal.awaits?.length)
+      warn(`${name} waits for its restore, so it gets no new backup. To go on: ${service.goal.haltedBy}`);
   const ownOf = (all: readonly VolumeBackup[]) => all.filter(({ cluster }) => cluster === context.spec.name);
   let earlier: readonly VolumeBackup[] | undefined;
   let readsAll = false;
