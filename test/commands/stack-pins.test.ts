@@ -1,7 +1,10 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { folderStore } from "../../src/state/folder-store.ts";
 import { groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
+import { JumpingClock } from "../support/jumping-clock.ts";
 import { hostnameOf } from "../support/unlike.ts";
 import { convertInRealTime } from "../support/world/convert.ts";
+import { runInProcess } from "../support/world/in-process.ts";
 import { stacksIn } from "../support/world/stacks.ts";
 import { volumePath } from "../support/world/storage.ts";
 
@@ -13,7 +16,7 @@ let world: InWorld;
 let stacks: ReturnType<typeof stacksIn>;
 let fresh: ReturnType<InWorld["world"]>;
 beforeAll(async () => {
-  world = await openInWorld(groups);
+  world = await openInWorld(groups, {}, folderStore);
   await world.up();
   stacks = stacksIn(world);
   fresh = world.world();
@@ -38,6 +41,9 @@ const findings = () =>
       ({ subject }) => subject === "shop_db",
     ),
   );
+
+const belt = (...words: string[]) =>
+  runInProcess(world.folder, [...words, "--yes"], { clock: new JumpingClock(world.world().nowMs) });
 
 /** Deploys, and gives the warnings. */
 async function deploy(services: object, data = {}): Promise<string> {
@@ -123,6 +129,18 @@ describe("with pinToData", () => {
     expect([await deploy({ db }, volume), pinOf(), await findings()]).toEqual(["", [], []]);
   });
 
+  it("a drain stops a pinned service only with --allow-outage, and it returns to its data", async () => {
+    await deploy({ db: app() });
+    const home = place();
+    const refused = await belt("swarm", "drain", home);
+    expect(refused).toMatchObject({ code: 4, output: expect.stringMatching(/would stop.*--allow-outage/s) });
+    expect(await belt("rm", home, "--allow-outage")).toMatchObject({ code: 4 });
+    expect(await belt("swarm", "drain", home, "--allow-outage")).toMatchObject({ code: 0 });
+    await belt("swarm", "activate", home);
+    await world.wait(600_000);
+    expect([await findings(), place()]).toEqual([[], home]);
+  });
+
   it("the owner's constraints hold", async () => {
     await deploy({ db: app({ placement: { constraints: ["node.role==manager"] } }) });
     expect(pinOf()).toEqual(["node.role==manager", ...on("mg1")]);
@@ -152,5 +170,14 @@ describe("with pinToData", () => {
     await deploy({ db: app() });
     await deploy({ db: exempt[0][1] });
     expect(pinOf()).toEqual([]);
+  });
+
+  it("a service does not start empty when up makes its lost machine again", async () => {
+    await deploy({ db: app() });
+    const home = place();
+    world.change(({ machines: { [home]: _, ...machines } }) => ({ machines }));
+    await world.wait(60_000);
+    expect((await belt("up")).output).toContain("To go on: belt service restart shop_db --allow-data-loss");
+    expect(stacks.spec("shop_db").Mode).toEqual({ Replicated: { Replicas: 0 } });
   });
 });

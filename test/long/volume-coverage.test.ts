@@ -141,7 +141,7 @@ describe("a bucket", () => {
       const { method, headers, url } = asked;
       if (mood === "silent") return;
       if (mood === "failing") return void asked.resume().on("end", () => reply.writeHead(503).end());
-      if (mood === "append-only" && method === "DELETE" && !url.includes("/locks/"))
+      if (method === "DELETE" && (mood === "write-only" || (mood === "append-only" && !url.includes("/locks/"))))
         return void reply
           .writeHead(403)
           .end("<Error><Code>AccessDenied</Code><Message>Access Denied.</Message></Error>");
@@ -181,11 +181,17 @@ describe("a bucket", () => {
     expect(ended).toMatchObject({ code: 0 });
   });
 
+  it("that keeps locks is named as the cause", async () => {
+    await use();
+    mood = "write-only";
+    expect(await must(rig, "volume backup", 1)).toMatch(/does not delete that lock: .*Access Denied.*shop\/locks/s);
+  });
+
   it("that refuses deletes takes backups", async () => {
     await use();
     const { length } = await backups();
     mood = "append-only";
-    expect(await must(rig, "volume backup")).toContain("cannot remove drafts");
+    expect(await must(rig, "volume backup")).not.toContain("cannot");
     expect(await backups()).toHaveLength(length + 1);
   });
 });

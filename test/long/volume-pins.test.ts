@@ -28,13 +28,12 @@ const place = () => task("{{.Node}}");
 const state = (node: string) => docker(`node inspect ${node} -f '{{.Status.State}}'`);
 const advice = (text: string) => /belt service pin \w+ \w+/.exec(text)?.[0];
 const copyOn = (node: string) => new RegExp(`volume shop_pg on ${node} \\([\\d.]+ MiB, last written 20[\\d:T-]+Z\\)`);
-const said = async (line: string) => (await must(rig, line)).replace(/\s+/g, " ");
+const said = async (line: string, code = 0) => (await must(rig, line, code)).replace(/\s+/g, " ");
 
 async function duringOutage(node: string, meanwhile: () => Promise<void>): Promise<void> {
   await on(rig, node, "systemctl stop docker.socket docker");
   await expect.poll(() => state(node), patiently).toBe("down");
-  await meanwhile();
-  await on(rig, node, "systemctl start docker");
+  await meanwhile().finally(() => on(rig, node, "systemctl start docker"));
   await expect.poll(() => state(node), patiently).toBe("ready");
 }
 
@@ -47,7 +46,7 @@ it("is named by the deploy, and by status once it has left its data, with a way 
   await docker("pause client");
   await duringOutage(home, async () => {
     await expect.poll(() => task("{{.Node}} {{.CurrentState}}"), patiently).toContain(`${other} Running`);
-    expect(await said("status")).toContain(`shop_db has moved to ${other} without its data`);
+    expect(await said("status", 6)).toContain(`shop_db has moved to ${other} without its data`);
   });
 
   const status = await said("status");
@@ -81,7 +80,7 @@ it("starts on neither of two copies with pinToData, and on the only one", async 
 it("waits for its node", async () => {
   await duringOutage(home, async () => {
     await expect.poll(() => task("{{.CurrentState}}"), patiently).toContain("Pending");
-    expect(await said("status")).toContain(`pinned to its data on ${home}, which is down`);
+    expect(await said("status", 6)).toContain(`pinned to its data on ${home}, which is down`);
     expect(await must(rig, `service pin shop_db ${other}`, 4)).toContain("has no data");
   });
   await client.expectAllRows();

@@ -87,7 +87,7 @@ it("PostgreSQL gets its roles and databases back, and no acknowledged row vanish
   await client.expectAllRows();
 
   await shop({ "belt.backup.load": "psql -q shop" });
-  expect(await must(rig, "volume verify")).toMatch(/role "app" does not exist.*data may be missing.*only compared/s);
+  expect(await must(rig, "volume verify")).toMatch(/only compared.*role "app" does not exist.*data may be missing/s);
 
   await shop();
   const backedUp = await client.committed();

@@ -300,7 +300,7 @@ it("a locked single manager starts nothing when its restore is killed, and pins 
   const said = await must(copy, restore);
   expect(said).toContain("pinned db to other1");
   await pushPostgres(copy);
-  expect(said).toContain("without the data: belt service restart SERVICE --allow-data-loss");
+  expect(said).toContain("without the data: belt --cluster loss-copy service restart SERVICE --allow-data-loss");
   await typed(copy, "belt service restart SERVICE --allow-data-loss", { SERVICE: "cache" });
   expect(await running(copy)).toEqual(["cache"]);
   const [, rest] = /To finish it: (.*)/.exec(await must(copy, "status"));

@@ -40,6 +40,9 @@ export const exceptions: readonly Exception[] = [
   },
 ];
 
+/** The keys that `belt init` has gained. The rest of its file is as the releases printed it. */
+export const addedLines = /^pinToData: true.*\n/m;
+
 /** Checks in the scripts of one release that fail today, because another release promises the opposite. */
 const overruledChecks: readonly string[] = [
   // 0.2.0 undid only the scaling. Autoscalers change counts all the time, and must not keep a bad release in place.

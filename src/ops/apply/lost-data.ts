@@ -1,5 +1,6 @@
 import type { ClusterContext } from "../../core/context.ts";
-import { observedManagers } from "../../core/observe/manager-client.ts";
+import { managerAmong } from "../../core/observe/manager-client.ts";
+import { machinesIn } from "../../core/observe/observed.ts";
 import { looseNodes } from "../../core/plan/findings.ts";
 import { lostDataLabel } from "../../core/plan/owned-labels.ts";
 import { namesWith, type Proposal } from "../../core/plan/proposal.ts";
@@ -21,7 +22,7 @@ export async function lossIn(
   const lost = looseNodes(observed).filter(
     (node) => created.has(machineNameOf(node)) && !(lostDataLabel in node.labels),
   );
-  const managers = lost.length > 0 && (await observedManagers(context, observed, signal));
-  if (!managers) return undefined;
+  if (lost.length === 0) return undefined;
+  const managers = await managerAmong(context, machinesIn(observed), "", signal);
   return await (await import("../backup/missing-data.ts")).lossWith(context, managers, lost, signal);
 }

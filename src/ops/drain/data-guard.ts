@@ -19,7 +19,7 @@ import { sawMade } from "../../state/attach-machine.ts";
 import type { Engine, SwarmNode, SwarmService, TaskRecord } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { noManager } from "../../swarm/managers.ts";
-import { haltOf, refuseHalted } from "../../swarm/tasks/data-spec.ts";
+import { haltOf, namesNode, refuseHalted } from "../../swarm/tasks/data-spec.ts";
 import { holdOf } from "../../swarm/tasks/holds.ts";
 import {
   disposableIn,
@@ -72,6 +72,8 @@ export interface DataRefusal extends Classified {
   readonly message: string;
   /** Set if all of that data is in named volumes. */
   readonly hasVolumes?: true;
+  /** Set if the node stays, and all those tasks would wait for it. */
+  readonly waits?: true;
   /** The services that write that data, each with the paths that its label `belt.data.disposable` would have to list. */
   readonly mounts?: readonly { readonly service: string; readonly targets: readonly string[] }[];
 }
@@ -211,7 +213,8 @@ export async function managerOf(
 /** Refuses for these reasons, if there are any, with the ways out that fit them. @throws BeltError `guard.data` */
 export function refuseDataLoss(refusals: readonly DataRefusal[]): void {
   if (refusals.length === 0) return;
-  const kinds = new Set(refusals.map(({ kind }) => kind));
+  const losing = refusals.filter(({ waits }) => !waits);
+  const kinds = new Set(losing.map(({ kind }) => kind));
   const waysOut = [
     ...(refusals.some(({ hasVolumes }) => hasVolumes)
       ? [
@@ -224,10 +227,12 @@ export function refuseDataLoss(refusals: readonly DataRefusal[]): void {
           "If the machine will come back, pin the service to its node with a constraint: the task then waits for the node, and keeps its named volumes and bind mounts.",
         ]
       : []),
-    ...(refusals.some(({ kind, hasVolumes }) => kind !== "unknown" && !hasVolumes)
+    ...(losing.some(({ kind, hasVolumes }) => kind !== "unknown" && !hasVolumes)
       ? ["To keep the data, copy it first, with belt cp from a task or belt scp from the machine."]
       : []),
-    "To continue and accept the loss: --allow-data-loss",
+    losing.length > 0
+      ? "To continue and accept the loss: --allow-data-loss"
+      : "To let them wait until their node takes tasks again, with their data in place: --allow-outage",
   ];
   throw refusal("guard.data", refusals, { after: [...waysOut, ...labelCommands(refusals)] });
 }
@@ -350,6 +355,7 @@ interface Question extends Fate, Pick<DataQuery, "stops"> {
 /** The data that is lost with one machine, or that its tasks leave behind. */
 interface Risk extends Target, FoundData {
   readonly isDestroyed: boolean;
+  readonly isRemoved?: boolean | undefined;
   /** Whether it need not answer: its disk stays, and no service that leaves it mounts anything to keep data in. */
   readonly isHarmless?: boolean;
 }
@@ -375,7 +381,7 @@ async function risksOn(
 async function risksOf(context: SwarmContext, question: Question, signal: AbortSignal): Promise<readonly Risk[]> {
   const { manager, work, targets, removed = false, measures = true, stops = false } = question;
   const { services } = work;
-  const { stopped, moved } = servicesLeaving(question);
+  const { stopped, moved } = servicesLeaving(question, context.deps.allowOutage);
   let tasks: Promise<readonly TaskRecord[]> | undefined;
   const history = () => (tasks ??= manager?.tasks.history(signal) ?? Promise.resolve([]));
   const results = await mapBounded(targets, maxQueriesAtOnce, async (target): Promise<Risk> => {
@@ -399,7 +405,7 @@ async function risksOf(context: SwarmContext, question: Question, signal: AbortS
     const mayLose = isDestroyed ? !neverAnswered(context, target) : moving !== undefined;
     const isHarmless = !isDestroyed && !services.some((service) => moving?.has(service.id) && mayKeepData(service));
     const data = found.data.filter((one) => !waitsOnDisk(context, question, target, one));
-    return { ...target, isDestroyed, isHarmless, ...(mayLose && found), data };
+    return { ...target, isDestroyed, isRemoved: removed || question.removes, isHarmless, ...(mayLose && found), data };
   });
   return results.map((result) => {
     if (result.status === "rejected") throw result.reason;
@@ -426,7 +432,7 @@ function waitsOnDisk(
 }
 
 /** The ids of the services whose tasks stop on each node, and of those among them that do not come back there; by node id. */
-function servicesLeaving({ work, targets, returns, removed }: Question) {
+function servicesLeaving({ work, targets, returns, removed, removes }: Question, allowsOutage = false) {
   const leaving = new Set(targets.flatMap(({ node }) => node?.id ?? []));
   const endsSwarm = removed && work.nodes.every(({ id }) => leaving.has(id));
   const [stopped, moved] = [new Map<string, Set<string>>(), new Map<string, Set<string>>()];
@@ -436,13 +442,20 @@ function servicesLeaving({ work, targets, returns, removed }: Question) {
   for (const some of returns ? [...leaving].map((id) => new Set([id])) : [leaving])
     for (const { service, moving, fitting } of movingFrom(some)) {
       if (service.dataLabel === "disposable") continue;
-      const stays = service.isGlobal || endsSwarm || (returns && (fitting.length === 0 || service.waitsFor));
+      const waits = returns
+        ? fitting.length === 0 || service.waitsFor
+        : allowsOutage && !removed && !removes && isTied(service);
+      const stays = service.isGlobal || endsSwarm || waits;
       for (const { nodeId } of moving) {
         add(stopped, nodeId, service.id);
         if (!stays) add(moved, nodeId, service.id);
       }
     }
   return { stopped, moved };
+}
+
+function isTied({ constraints }: SwarmService): boolean {
+  return constraints.some(namesNode);
 }
 
 /** Whether a machine was created here and has never answered: then nothing can be on it. */
@@ -453,7 +466,7 @@ function neverAnswered({ journal: { state } }: SwarmContext, { name, machine, no
 
 function refusalsOf(risks: readonly Risk[], { services }: Pick<SwarmWork, "services">): readonly DataRefusal[] {
   const parts = risks.flatMap(splitByDisk);
-  return parts.flatMap(({ name, isDestroyed, isHarmless, data, unknown }): DataRefusal | [] => {
+  return parts.flatMap(({ name, isDestroyed, isRemoved, isHarmless, data, unknown }): DataRefusal | [] => {
     if (unknown !== undefined && !isHarmless)
       return dataRefusal("unknown", name, `it is unknown whether ${name} holds data: ${unknown}`);
     if (data.length === 0) return [];
@@ -468,6 +481,11 @@ function refusalsOf(risks: readonly Risk[], { services }: Pick<SwarmWork, "servi
       mounts,
       ...(data.every(({ kind, disk }) => kind === "volume" && !disk) && { hasVolumes: true as const }),
     };
+    const areTied = writers.every(({ serviceId }) => services.some((one) => one.id === serviceId && isTied(one)));
+    if (!isRemoved && areTied && data.every(({ kind }) => kind !== "anonymous")) {
+      const message = `tasks on ${name} are pinned to their local data, and would stop: ${list}`;
+      return { ...dataRefusal("left", name, message), ...facts, mounts: [], waits: true };
+    }
     return isDestroyed
       ? { ...dataRefusal("destroyed", name, `data on ${name} would be destroyed: ${list}`), ...facts }
       : { ...dataRefusal("left", name, `tasks on ${name} would leave their local data behind: ${list}`), ...facts };

@@ -88,7 +88,7 @@ export async function runJob(
   let read = "";
   const onOutput = (text: string): void => {
     const [, bytes] = /belt\.read=(\d+)\n/.exec(text) ?? [];
-    if (bytes) read = ` (${bytesText(Number(bytes))} read)`;
+    if (Number(bytes) >= 2 ** 24) read = ` (${bytesText(Number(bytes))} read)`;
   };
   const wait = { ms: longestJobMs, what: () => `${connection.name} has yet to ${job.title}${read}` };
   const start = () => startJob(context, connection, { ...job, onOutput }, signal).ended;

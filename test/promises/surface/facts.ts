@@ -1,4 +1,5 @@
 import type { CliCommand } from "../../../src/cli/command.ts";
+import { addedLines } from "../exceptions.ts";
 import type { Step } from "./session.ts";
 
 // A fact is one line that a program may rely on. `NAME = *` says that any value is accepted, so it implies `NAME = VALUE`.
@@ -101,7 +102,7 @@ export function schemaFacts(root: Schema): readonly string[] {
 
 /** The exit code of a step, and its text or the keys and types of its JSON. The keys of an event follow its name. */
 export function outputFacts({ words, isText, dependsOnHost }: Step, code: number, stdout: string): readonly string[] {
-  if (isText) return [`exits ${code}`, `prints ${JSON.stringify(stdout)}`];
+  if (isText) return [`exits ${code}`, `prints ${JSON.stringify(stdout.replace(addedLines, ""))}`];
   if (!words.includes("--json") && !stdout.startsWith("{")) return [`exits ${code}`];
   const isDocument = /^[{[]\n/.test(stdout);
   const documents = (isDocument ? [stdout] : stdout.split("\n").filter((line) => line.startsWith("{"))).map((text) =>

@@ -19,7 +19,8 @@ export function containersOn({ tasks, machines }: World, name: string): readonly
 /** A machine's volumes, as its engine lists them. */
 export function volumesOn(world: World, name: string): readonly object[] {
   const ofTasks = mounted(world, name).map((Name) => ({ Name, Driver: "local", Mountpoint: volumePath(Name) }));
-  return [...ofTasks, ...(world.machines[name]?.volumes ?? [])];
+  const all = [...ofTasks, ...(world.machines[name]?.volumes ?? [])];
+  return [...new Map(all.map((one) => [Object(one).Name, one])).values()];
 }
 
 /** What every machine with an engine has. */

@@ -195,7 +195,12 @@ async function ofOtherStack({ plan, disks }: Guarded, subject: Subject): Promise
       const namesakes = otherServices.filter(({ spec }) => labelOf(spec, stackLabel) === other);
       // A stack that still runs must have this service too: many have a volume called `data`.
       const isAlike =
-        namesakes.length === 0 || namesakes.some((one) => one.name === subject.name.replace(stack, `${other}`));
+        namesakes.length === 0 ||
+        namesakes.some(
+          (one) =>
+            one.name === subject.name.replace(stack, `${other}`) &&
+            mountsOf(one.spec).some(({ target }) => target === mount.target),
+        );
       return other !== undefined && name === mount.source.replace(stack, other) && isAlike;
     });
     const mounts = twins.map(({ volume }) => ({ ...mount, source: volume.name, title: `volume ${volume.name}` }));

@@ -75,7 +75,7 @@ export interface BackupChoice {
  * @throws BeltError `usage.invalid` if there is none, `state.newer` if a backup in a newer format may be meant.
  */
 export function choose(
-  { backups, newer, store }: Pick<Catalog, "backups" | "newer" | "store">,
+  { backups, newer, store, seen }: Pick<Catalog, "backups" | "newer" | "store"> & Partial<Catalog>,
   cluster: string,
   { volumes = [], backup }: BackupChoice,
 ): readonly VolumeBackup[] {
@@ -98,7 +98,8 @@ export function choose(
     const newest = all.find((one) => one.cluster === cluster) ?? all[0];
     if (newest) return all.filter(({ at }) => at === newest.at);
     const known = [...byVolume.keys()];
-    const near = known.find((one) => one.endsWith(`_${name}`)) ?? nearestName(name, known);
+    const exists = seen?.hosts.some((host) => host.get(name));
+    const near = exists ? undefined : (known.find((one) => one.endsWith(`_${name}`)) ?? nearestName(name, known));
     throw none(` of ${name}${named ? ` from ${named.at}` : ""}`, near && `Did you mean ${near}?`);
   });
 }
@@ -142,8 +143,12 @@ export async function verifyBackups(
   }
   const rehearsals: Rehearsal[] = [];
   const machines = new Set<Machine>();
-  for (const cast of casts)
-    for (const result of await aside(rehearse(context, cast, signal))) {
+  for (const cast of casts) {
+    const work = `Verify ${cast.backups.map(({ volume }) => volume).join(", ")} on ${cast.host.name}`;
+    emit(context, { event: "work-started", work });
+    const found = await aside(rehearse(context, cast, signal));
+    emit(context, { event: "work-finished", work, effect: "changed" });
+    for (const result of found) {
       const { name, session } = cast.host;
       if (result instanceof BeltError) {
         results.report(name, "volumes", result);
@@ -158,6 +163,7 @@ export async function verifyBackups(
       rehearsals.push(result);
       machines.add(session.machine);
     }
+  }
   const backups = chosen.filter(({ id }) => rehearsals.some(({ backup }) => backup === id));
   results.changed = backups.length > 0;
   return { ...conclude(context, results, [...machines], "belt volume backups"), backups, rehearsals };

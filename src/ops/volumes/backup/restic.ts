@@ -5,7 +5,7 @@ import { proxyExports } from "../../../core/hosts/steps/proxy.ts";
 import { type Fields, field, mustRunScript } from "../../../core/hosts/steps/script.ts";
 import { newerFormat } from "../../../swarm/format.ts";
 import { forAll } from "../../../util/async/concurrency.ts";
-import { BeltError, isBeltError } from "../../../util/errors.ts";
+import { BeltError, isBeltError, messageOf } from "../../../util/errors.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
 import { inspecting, isReadOnly } from "../../../util/read-only.ts";
 import { parseJson } from "../../../util/text/json.ts";
@@ -118,10 +118,12 @@ const locked = "is locked by a restic";
 export class Restic {
   readonly #context: LiveCluster;
   readonly #store: Store;
+  readonly #peers: readonly VolumeHost[];
   readonly host: VolumeHost;
 
-  constructor(context: LiveCluster, store: Store, host: VolumeHost) {
-    [this.#context, this.#store, this.host] = [context, store, host];
+  /** @param peers the machines that may have left a lock. Only its own machine can tell that a lock's process has ended. */
+  constructor(context: LiveCluster, store: Store, host: VolumeHost, peers: readonly VolumeHost[] = []) {
+    [this.#context, this.#store, this.host, this.#peers] = [context, store, host, peers];
   }
 
   /**
@@ -144,6 +146,8 @@ export class Restic {
             hint: "Run the same command again when that has ended. The lock of a host that was lost expires after 30 minutes.",
             cause,
           });
+        const peer = this.#peers.find(({ name, node }) => (node?.hostname ?? name) === holder);
+        if (peer) await new Restic(this.#context, this.#store, peer).#unlock(signal);
         emit(this.#context, { event: "note", message: `waiting: ${what}` });
         await clock.sleep(10_000 * (1 + random()), signal);
       }
@@ -201,7 +205,7 @@ ${text}`;
     const { name } = this.#store;
     await this.host.install("restic", signal);
     try {
-      await this.run({ title: `open ${name}`, text: "limit=60; restic unlock" }, signal);
+      await this.#unlock(signal);
     } catch (error) {
       if (!isAbsent(error)) throw error;
       const areOld = writers.length > 1 ? await forAll(writers, (one) => one.#lacksFormat2(signal)) : [];
@@ -212,6 +216,18 @@ ${text}`;
         message: `created a restic repository in ${name}. Its key goes with the cluster's folder, so keep a backup of the cluster too: belt backup`,
       });
     }
+  }
+
+  async #unlock(signal: AbortSignal): Promise<void> {
+    const { name } = this.#store;
+    await this.#runOnce({ title: `open ${name}`, text: "limit=60; restic unlock" }, signal).catch((cause: unknown) => {
+      const [, why] = /Remove\(<lock\/[^:]*: ([^;]*)/.exec(messageOf(cause)) ?? [];
+      if (!why) throw cause;
+      throw new BeltError("volume.failed", `${name} ${locked} that has ended, and does not delete that lock: ${why}`, {
+        hint: `Let the store's credentials delete in ${name}/locks, then run the same command again.`,
+        cause,
+      });
+    });
   }
 
   /** Before 0.14, restic knows only the format without compression. A machine that cannot tell fails in its own turn. */

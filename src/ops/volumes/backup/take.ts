@@ -114,7 +114,9 @@ export async function backUpVolumes(
   for (const { from, volumes } of names.length === 0 ? seen.record.moves : [])
     await attempt(from, async () => refuseMoving(seen, volumes));
   const restics: Restic[] = [];
-  const writers = [...new Set(units.map((unit) => unit.host))].map((host) => new Restic(context, store, host));
+  const writers = [...new Set(units.map((unit) => unit.host))].map(
+    (host) => new Restic(context, store, host, seen.hosts),
+  );
   for (const restic of writers)
     await attempt(restic.host.name, () => restic.prepare(writers, signal).then(() => restics.push(restic)));
   const warnings: string[] = [];
@@ -321,8 +323,13 @@ async function forgetOld(
   try {
     await restic.run({ title: old.length > 0 ? "remove old backups" : "remove drafts", text }, signal);
   } catch (error) {
-    if (old.length > 0 || !isBeltError(error, "volume.failed")) throw error;
-    emit(context, { event: "note", message: error.message }); // an append-only store keeps them
+    if (!isBeltError(error, "volume.failed") || (old.length > 0 && (isLocked(error) || isStall(error)))) throw error;
+    // Drafts do no harm, and an append-only store keeps them.
+    if (old.length > 0)
+      throw new BeltError("volume.failed", error.message, {
+        hint: "The new backups are stored. Let the store's credentials delete, or remove backup.volumes.keep from the cluster file.",
+        cause: error,
+      });
   }
   if (old.length > 0)
     emit(context, { event: "note", message: `removed what keep: ${keep} does not keep: ${old.join(", ")}` });
