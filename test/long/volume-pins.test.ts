@@ -87,8 +87,12 @@ it("waits for its node", async () => {
 });
 
 it("gets a pin back that Docker's client has dropped, without a restart", async () => {
+  // The client also sorts the mounts, which replaces the task.
+  await docker(`node update --availability pause ${other}`);
+  await docker(`service update -q --constraint-rm node.hostname==${home} shop_db`);
+  await expect.poll(() => docker("service inspect -f '{{.UpdateStatus.State}}' shop_db"), patiently).toBe("completed");
+  await docker(`node update --availability active ${other}`);
   const id = await task("{{.ID}}");
-  await docker(`service update -d --constraint-rm node.hostname==${home} shop_db`);
   await must(rig, advice(await said("status")));
   expect(await said("status")).not.toContain("not pinned");
   expect(await task("{{.ID}}")).toBe(id);
@@ -113,5 +117,5 @@ it("follows a move, whose old copy is spare only while the new one has its data"
 
 it("goes down with a paused container", async () => {
   await docker("pause client");
-  await must(rig, "down --yes");
+  await must(rig, `down ${rig.name} --yes`);
 });

@@ -5,7 +5,7 @@ import { looseNodes } from "../../core/plan/findings.ts";
 import { lostDataLabel } from "../../core/plan/owned-labels.ts";
 import { namesWith, type Proposal } from "../../core/plan/proposal.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import type { Loss } from "../backup/missing-data.ts";
+import type { Loss } from "../volumes/backup/loss.ts";
 
 /** The services that must wait for their data if a proposal makes lost machines again. */
 export async function lossIn(
@@ -24,5 +24,5 @@ export async function lossIn(
   );
   if (lost.length === 0) return undefined;
   const managers = await managerAmong(context, machinesIn(observed), "", signal);
-  return await (await import("../backup/missing-data.ts")).lossWith(context, managers, lost, signal);
+  return await (await import("../volumes/backup/loss.ts")).lossWith(context, managers, lost, signal);
 }

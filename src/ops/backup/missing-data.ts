@@ -1,41 +1,30 @@
 /**
  * Finds the services whose data a restored swarm lacks. They are halted before the swarm starts, when neither all machines nor the store can
- * be asked; what proves needless once the cluster is up is then started. Also finds those whose data has gone with a machine of a running swarm.
+ * be asked; what proves needless once the cluster is up is then started.
  */
 import path from "node:path";
 import { answerDeadlineMs, type ClusterContext, emit, reach } from "../../core/context.ts";
-import { backupLabels, dataOf, hasOwnFiles, isBackupOf, type ServiceData } from "../../core/data/backup-names.ts";
-import { diskMountsOf, isBelow, keptMounts } from "../../core/data/holdings.ts";
+import { isBackupOf } from "../../core/data/backup-names.ts";
+import { diskMountsOf, keptMounts } from "../../core/data/holdings.ts";
 import { maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
-import { guardLabelOf, isSourceOf, mountsOf, type SpecMount } from "../../core/data/mounts.ts";
+import { isSourceOf, type SpecMount } from "../../core/data/mounts.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
 import { readEvidence } from "../../core/observe/judge-services.ts";
 import { until } from "../../core/run/node-wait.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Backup } from "../../state/bundle.ts";
-import { despiteConflicts } from "../../swarm/conflict.ts";
-import type { Engine, ManagerApi, RawObject, SwarmNode } from "../../swarm/engine.ts";
+import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { fitsOn, valueAt } from "../../swarm/stacks/spec.ts";
-import { constraintsOf, haltedSpec, haltOf, type LackedData, namesNode } from "../../swarm/tasks/data-spec.ts";
-import { type Judged, judgeAll, slotOf, type Workload } from "../../swarm/tasks/judge.ts";
-import { keepingPrevious } from "../../swarm/tasks/temporary-spec.ts";
+import { haltOf, type LackedData } from "../../swarm/tasks/data-spec.ts";
+import { judgeAll } from "../../swarm/tasks/judge.ts";
 import { forAll, mapBounded } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
-import { compressNames } from "../../util/ranges/ranges.ts";
 import { parsePlainYaml } from "../../util/text/plain-yaml.ts";
 import { readCatalog, recordBackups } from "../volumes/backup/catalog.ts";
+import { haltAll, hasFinished, homesOf, mayBeBackedUp, mayRunOn, restorableData } from "../volumes/backup/halting.ts";
 import type { VolumeBackup } from "../volumes/backup/restic.ts";
 import { wasInUse } from "../volumes/backup/restore-choice.ts";
-import {
-  type Arrivals,
-  nextCommand,
-  restoreCommand,
-  startWaiting,
-  unitOf,
-  type Waiting,
-} from "../volumes/backup/waiting.ts";
-import { readVolumeRecord } from "../volumes/record.ts";
+import { type Arrivals, restoreCommand, startWaiting, unitOf, type Waiting } from "../volumes/backup/waiting.ts";
 import { type Mounter, type Survey, survey } from "../volumes/survey.ts";
 import { roleOf, serviceIdOf, type VolumeHost } from "../volumes/volume-host.ts";
 import { backupFolder, backupsIn } from "./store.ts";
@@ -124,114 +113,6 @@ export async function haltWithoutData(
   return true;
 }
 
-/** A service to halt, and the nodes on which it keeps running. */
-interface Halting extends Pick<Judged, "service"> {
-  readonly homes: readonly SwarmNode[];
-  readonly kept: readonly SwarmNode[];
-  readonly lacks: readonly LackedData[];
-}
-
-async function haltAll(
-  context: ClusterContext,
-  engine: ManagerApi,
-  {
-    halted,
-    nodes,
-    command,
-  }: { readonly halted: readonly Halting[]; readonly nodes: readonly SwarmNode[]; readonly command: string },
-  signal: AbortSignal,
-): Promise<void> {
-  const hostnames = new Set([
-    ...nodes.map(({ hostname }) => hostname),
-    ...context.spec.machines.map(({ name }) => name),
-  ]);
-  await forAll(halted, ({ service, homes, lacks, kept }) =>
-    despiteConflicts(async () => {
-      const now = await engine.services.specs(service.id, signal);
-      const node = homes.length > 1 ? "" : (homes[0]?.hostname ?? "unknown");
-      const others = [...hostnames].filter((name) => name && !kept.some(({ hostname }) => hostname === name));
-      const why = { command, node, lacks, ...(kept.length > 0 && { avoids: others }) };
-      if (now) await engine.services.replaceSpec(now, haltedSpec(keepingPrevious(now), why), signal);
-    }),
-  );
-}
-
-/** The services whose data has gone with some machines of a swarm that is still running. */
-export interface Loss {
-  readonly services: readonly string[];
-  readonly message: string;
-  /** The command that lets them start. */
-  readonly command: string;
-  halt(): Promise<void>;
-}
-
-/** Finds the services that would start empty on the successors of these nodes. Halting them stops no task that runs. */
-export async function lossWith(
-  context: ClusterContext,
-  manager: ManagerApi,
-  gone: readonly SwarmNode[],
-  signal: AbortSignal,
-): Promise<Loss | undefined> {
-  const [work, { backups }] = await Promise.all([readEvidence(manager, signal), readVolumeRecord(manager, signal)]);
-  const due = judgeAll(work).filter(
-    (one) => one.service.goal.replicas > 0 && !one.service.goal.isJob && !hasFinished(one) && !one.service.goal.awaits,
-  );
-  const each = await forAll(due, async (judged): Promise<readonly Halting[]> => {
-    const { service } = judged;
-    const spec = (await manager.services.specs(service.id, signal))?.spec ?? {};
-    // The swarm forgets the tasks of a node that has been down for a day.
-    const homes = constraintsOf(spec).some(namesNode)
-      ? gone.filter((one) => fitsOn(spec, one))
-      : homesOf(judged, spec, work);
-    const lost = homes.filter((home) => gone.some(({ id }) => id === home.id));
-    const kept = homes.filter((home) => !lost.includes(home));
-    const isPinned = context.spec.pinToData && service.isReplicated && homes.length === 1;
-    const lacks = lost.map(machineNameOf).flatMap((machine) =>
-      restorableData(spec).flatMap((data): readonly LackedData[] => {
-        const path = data.mount?.hostPath ?? "";
-        const isOnDisk = diskMountsOf(context.spec, machine).some((disk) => isBelow(path, disk));
-        if (isOnDisk || !mayBeBackedUp(spec, data, [])) return [];
-        const own = backups.filter((one) => isBackupOf(one, data) && (homes.length === 1 || one.node === machine));
-        if (own.length > 0) return [...new Set(own.map(({ volume }) => volume))].map((name) => ({ name, machine }));
-        return isPinned ? [{ name: data.name, machine, hasNoBackup: true }] : [];
-      }),
-    );
-    const mayHalt = kept.length === 0 || mayRunOn(judged, spec, homes, lost);
-    return lacks.length > 0 && mayHalt ? [{ service, homes, kept, lacks }] : [];
-  });
-  const halted = each.flat();
-  const command = nextCommand(
-    halted.map(({ service: { name }, lacks }) => ({ name, lacks })),
-    false,
-  );
-  if (command === undefined) return undefined;
-  const services = halted.map(({ service }) => service.name).sort();
-  const lacks = halted.flatMap((one) => one.lacks);
-  const data = new Set(lacks.map(({ name, hasNoBackup }) => (hasNoBackup ? `${name} (no backup)` : name)));
-  const machines = compressNames([...new Set(lacks.map(({ machine }) => machine))]);
-  const message = `${services.join(", ")} will not start on ${machines} without the data that was lost there: ${[...data].join(", ")}`;
-  return {
-    services,
-    message,
-    command,
-    halt: () => haltAll(context, manager, { halted, nodes: work.nodes, command }, signal),
-  };
-}
-
-/** Whether constraints can keep a service off the nodes that have lost its data, while its other tasks stay. */
-function mayRunOn(
-  { service: { goal } }: Judged,
-  spec: RawObject,
-  homes: readonly SwarmNode[],
-  lost: readonly SwarmNode[],
-): boolean {
-  // The successor of a host that belt has not named may have any name.
-  if (goal.isJob || lost.length === 0 || lost.some((one) => String(one.hostname) !== machineNameOf(one))) return false;
-  // A rolling update gets no further than its first task that finds no node.
-  const endsLostTasks = lost.length === 1 && valueAt(spec, "UpdateConfig", "Order") !== "start-first";
-  return goal.isGlobal || (goal.replicas === homes.length && endsLostTasks);
-}
-
 /** Starts the stacks whose data has turned up, as on a disk of a new worker, or has no backup. */
 export async function startWithData(context: ClusterContext, backup: Backup, signal: AbortSignal): Promise<Waiting> {
   const seen = await survey(context, signal);
@@ -295,40 +176,6 @@ async function storedBackups(
     if (signal.aborted || !isBeltError(error)) throw error;
     return unknown(`the backups of volumes cannot be listed: ${error.message}`);
   }
-}
-
-/** The data that is lost with a machine, and that a backup can bring back while its service is stopped. */
-function restorableData(spec: RawObject): readonly ServiceData[] {
-  const read = mountsOf(spec).filter(
-    ({ kind, isReadOnly, mayBeLost }) => kind === "volume" && isReadOnly && !mayBeLost,
-  );
-  return [...dataOf(spec), ...read.map((mount) => ({ name: mount.source, mount, isDumped: false }))].filter(
-    ({ mount }) => mount?.isLocal && hasOwnFiles(mount),
-  );
-}
-
-function mayBeBackedUp(spec: RawObject, { mount, isDumped }: ServiceData, disks: readonly string[]): boolean {
-  const method = guardLabelOf(spec, backupLabels.method);
-  if (method !== undefined) return method !== "off";
-  return isDumped || mount?.kind !== "bind" || disks.some((disk) => isBelow(mount.hostPath ?? "", disk));
-}
-
-/** The nodes on which a service last had its tasks. */
-function homesOf({ service }: Judged, spec: RawObject, { tasks, nodes }: Workload): readonly SwarmNode[] {
-  const own = tasks.filter(
-    ({ serviceId, nodeId, desiredState }) => serviceId === service.id && nodeId && desiredState !== "remove",
-  );
-  const ids = [...Map.groupBy(own, slotOf).values()].map(
-    (slot) => (slot.findLast(({ containerId }) => containerId !== "") ?? slot.at(-1))?.nodeId,
-  );
-  return nodes.filter(({ id, hostname }) => ids.includes(id) || hostname === haltOf(spec)?.node);
-}
-
-/** Whether the swarm starts no more tasks of a service. A global job gets one on each new node. */
-function hasFinished({ service, good, unclear, down, desired }: Judged): boolean {
-  const ended = [...good, ...unclear].filter(({ state }) => state === "complete");
-  const failed = service.goal.isJob ? down.length : 0;
-  return !service.goal.isGlobal && desired > 0 && ended.length + failed >= desired;
 }
 
 /** Whether a service that does not wait may have created a mount's files since the restore. */

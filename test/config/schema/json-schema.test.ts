@@ -21,6 +21,7 @@ test("it is a schema of draft 2020-12 that knows the format's keys and the provi
     "hooks",
     "limits",
     "drain",
+    "pinToData",
     "rebalance",
     "rollout",
     "backup",
