@@ -8,7 +8,7 @@ export type FindingCode =
   | `address.${"unreachable" | "blocked"}`
   | `backup.${"missing" | "overdue" | "old-keys" | "volumes-missing" | "volumes-overdue" | "volumes-unset"}`
   | `backup.${"unchecked" | "verify-failed" | "verify-overdue"}`
-  | `backup.${"volumes-uncovered" | "volumes-pending" | "volumes-shrunk"}`
+  | `backup.${"volumes-uncovered" | "volumes-pending" | "volumes-shrunk" | "volumes-damaged"}`
   | `balancer.${"missing" | "no-targets" | "left-out" | "empty-groups" | "check-fails" | "port-unpublished"}`
   | `balancer.${"port-partly-published" | "proxy-stopped" | "port-taken" | "machine-off"}`
   | `certificates.${"expired" | "expiring" | "external-ca" | "ca-lost" | "ca-outdated" | "rotation-interrupted"}`
@@ -16,7 +16,7 @@ export type FindingCode =
   | "clocks.skewed"
   | `cluster.${"namesake" | "at-risk"}`
   | "container.not-starting"
-  | `data.${"destroyed" | "left" | "may-move" | "moved-away" | "stranded" | "unmounted" | "service-removed"}`
+  | `data.${"destroyed" | "left" | "may-move" | "moved-away" | "stranded" | "unmounted" | "covered" | "service-removed"}`
   | `data.${"of-other-stack" | "volume-moved" | "unfit-target" | "job-running" | "start-first" | "shared-by-replicas"}`
   | "data.shared-by-services"
   | `disks.${"full" | "nearly-full"}`

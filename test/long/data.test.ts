@@ -111,9 +111,11 @@ it("names every kind of data on a machine, and nothing else; no command parts a 
 });
 
 it("gives up measuring after a while, and still counts the data", async () => {
-  await node1.script("printf '#!/bin/sh\\nexec sleep 7777\\n' > /usr/local/bin/du; chmod +x /usr/local/bin/du");
+  await node1.script(
+    "printf '#!/bin/sh\\n[ $3 != -printf ] || exec sleep 7777\\nexec /usr/bin/find \"$@\"' > /usr/local/bin/find; chmod +x /usr/local/bin/find",
+  );
   expect(said(await rig.belt("rm", "node1", "--yes"))).toMatch(/^4 .*volume orphan \(not in use, size unknown\)/);
-  await node1.run("rm", "/usr/local/bin/du");
+  await node1.run("rm", "/usr/local/bin/find");
 });
 
 it("never runs a service twice that says so", async () => {

@@ -97,11 +97,14 @@ it("makes whole backups in a store that has lost a file, and says if earlier one
   await must(rig, "volume verify");
   loseData();
   await fill();
-  expect(await must(rig, "volume backup lossy", 3)).toContain("has lost data of earlier backups");
+  const said = await must(rig, "volume backup lossy", 3);
   await must(rig, "volume verify");
-  const [, damaged] = await backups("lossy");
-  const env = { ...process.env, RESTIC_PASSWORD: (await rig.belt("volume", "key")).stdout };
-  execFileSync("restic", ["--no-cache", "-r", `${watched.cwd}/lossy`, "forget", damaged.id], { env });
+  const [whole, ...damaged] = await backups("lossy");
+  for (const text of [said, await must(rig, "status")]) for (const { id } of damaged) expect(text).toContain(id);
+  expect(await must(rig, `volume verify --backup ${damaged[0].id}`, 1)).toContain("has lost a part of this backup");
+  await must(rig, /belt volume backup --forget-damaged.*/.exec(said)[0]);
+  expect((await backups("lossy")).slice(1)).toEqual([whole]);
+  expect(await must(rig, "status")).not.toContain("has lost");
   await must(rig, "volume backup lossy");
   await must(rig, "volume rm lossy --yes");
   await store("");

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { leftovers, must, on, patiently, postgres, pushPostgres, startClient } from "../support/database.ts";
 import { openRig, type Rig } from "../support/rig.ts";
 import { startS3 } from "../support/s3-server.ts";
+import { typed } from "../support/typed.ts";
 
 const file = `groups:\n  all: { role: manager, machines: mg1, disks: { data: { size: 1, mount: /srv/data } } }\nhost: { packages: [restic] }\n`;
 const name = "shop_db:/var/lib/postgresql/data";
@@ -27,11 +28,11 @@ async function restic(...words: string[]) {
   });
 }
 
-async function deploy(labels: object) {
+async function deploy(labels: object, mounts = []) {
   const db = {
     image: postgres,
     environment: { POSTGRES_PASSWORD_FILE: "/etc/group", PATH: "/dash:/usr/local/bin:/usr/bin:/bin" },
-    volumes: ["/srv/data/pg/:/var/lib/postgresql/data"],
+    volumes: ["/srv/data/pg/:/var/lib/postgresql/data", ...mounts],
     networks: ["net"],
     deploy: { endpoint_mode: "dnsrr", labels },
   };
@@ -100,6 +101,21 @@ it("dumps a database on a data disk, and keeps good backups from failed, collaps
   expect(await must(rig, accept)).toContain("removed what keep");
   expect(await must(rig, "status --check")).not.toContain("shrunk");
   await client.expectAllRows();
+});
+
+it("names a dump without rows, a full data disk, and files that a new mount hides", async () => {
+  await deploy(dumping("pg_dump template1 | gzip"));
+  expect(await must(rig, "volume backup")).toContain("has no table with rows");
+  expect(await must(rig, `volume verify ${name}`)).toMatch(/only compared.*has no table with rows/s);
+
+  await run("fallocate -l $(($(df -k --output=avail /srv/data | tail -n 1) - 60000))K /srv/data/large");
+  expect((await rig.belt("status", "--check")).stdout).toContain("/srv/data on mg1 is nearly full");
+  await run("rm /srv/data/large");
+
+  await run("docker exec $(docker ps -qf name=shop_db) sh -c 'mkdir /tmp/up; echo kept >/tmp/up/file'; mkdir /srv/up");
+  const said = await deploy(dumping("pg_dump postgres | gzip"), ["/srv/up:/tmp/up"]);
+  await typed(rig, /belt ssh .*/.exec(said)[0]);
+  expect(await run("cat /var/tmp/shop_db*/file")).toBe("kept\n");
 });
 
 it("waits for another restic that has locked the store", async () => {
@@ -204,6 +220,8 @@ cut -d ' ' -f 1,2 /etc/ssh/ssh_host_ed25519_key.pub`);
   vi.stubEnv("BELT_SFTP_KEY", await run("cat /root/store"));
   await store(`to: "sftp://store@127.0.0.1/~/backups", hostKey: ${hostKey.trim()}`);
   expect(await pausing(() => run("touch /run/silent"))).toMatchObject(stalled);
+  await run("sed -i /^Subsystem/d /etc/ssh/sshd_config; systemctl reload ssh");
+  expect(await must(rig, "volume backup", 1)).toMatch(/subsystem request failed.*offers no SFTP/s);
 });
 
 it("starts the database again if a folder hangs", async () => {

@@ -87,12 +87,20 @@ it("PostgreSQL gets its roles and databases back, and no acknowledged row vanish
   await client.expectAllRows();
 
   await shop({ "belt.backup.load": "psql -q shop" });
-  expect(await must(rig, "volume verify")).toMatch(/only compared.*role "app" does not exist.*data may be missing/s);
+  expect(await must(rig, "volume verify", 1)).toMatch(/exited with 0.*role "app" does not exist/);
+  const [, partly] = /what does load: (.*)/.exec(await must(rig, "volume restore shop_pg --replace", 1));
+  await run("docker pause client");
+  const [, whole] = /former data of shop_pg is in (\S+)/.exec(await must(rig, partly));
+  expect(await sql("select n from orders", "shop")).toBe("7");
+  await must(rig, `volume backup ${whole}`);
+  await must(rig, `volume restore ${whole} --as shop_pg --replace`);
+  await run("docker unpause client");
+  await client.expectAllRows();
 
   await shop();
   const backedUp = await client.committed();
   await must(rig, "volume backup");
-  expect(await must(rig, "volume verify")).toContain("loaded its dump");
+  expect(await must(rig, "volume verify shop_pg")).toContain("loaded its dump");
   await sql("drop table orders", "shop");
   const said = await must(rig, "volume restore shop_pg --replace");
   const [, old] = /former data of shop_pg is in (\S+) .*during this restore/.exec(said);

@@ -87,6 +87,7 @@ export const contradictions: Readonly<Record<string, Readonly<Record<string, str
   "9cd58e40": {
     "`volume backup` without data":
       "The backup that a label asked for did not exist. Unlabelled mounts and a collapse in size may be harmless, so they only warn.",
+    "a dump that loads in part": "A database that lacks a part of its backup was not restored.",
     "harmless deploys": "They succeeded in 0.2.0, and lose nothing.",
     "two deploys of one stack": "In 0.2.0, a deploy kept its stack to the end. Waiting lets both succeed.",
     "`stack rollback` after a manual change":

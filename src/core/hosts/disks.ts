@@ -4,6 +4,7 @@ import { quoteArgument } from "../../util/process/shell.ts";
 import { bytesText } from "../../util/text/bytes-text.ts";
 import { readingDeadlineMs } from "../observe/query-swarm.ts";
 import { onMachines } from "./on-machines.ts";
+import { diskDropInPrefix } from "./steps/paths.ts";
 import { type Fields, mustRunScript, secondsFor } from "./steps/script.ts";
 import { findRoot } from "./swarm-state.ts";
 
@@ -16,14 +17,18 @@ export interface Disk {
   /** 0 where the file system has no fixed number. */
   readonly inodes: number;
   readonly freeInodes: number;
+  /** Set for a data disk on which the engine keeps nothing of its own. */
+  readonly isData?: true;
 }
 
 /** Lines of a script that report the disks, for {@link disksIn}; `seconds` is for each. They write nothing. A root that is read-only is always full. */
 export const diskLines = (seconds: number): string => `${findRoot}
+usage() { timeout ${seconds} df -k --output=used,avail,itotal,iavail,target "$1" 2>/dev/null | tail -n +2; }
 for folder in "$root" "$root/volumes" "$root/containers" /var/lib/containerd /var/log /; do
   [ -w "$folder" ] || [ "$folder" = "$root" ] || continue
-  say disk "$(timeout ${seconds} df -k --output=used,avail,itotal,iavail,target "$folder" 2>/dev/null | tail -n +2)"
-done`;
+  say disk "$(usage "$folder")"
+done
+for folder in $(sed -n 's/^RequiresMountsFor=//p' ${diskDropInPrefix}*.conf 2>/dev/null); do say dataDisk "$(usage "$folder")"; done`;
 
 /** How long one disk may take: a part of the host's time, so that a mount that hangs leaves time for the others. */
 export function diskSeconds(connection: Connection): number {
@@ -32,12 +37,14 @@ export function diskSeconds(connection: Connection): number {
 
 /** The disks that {@link diskLines} reported, each once; none if they could not be read. */
 export function disksIn(fields: Fields): readonly Disk[] {
-  const disks = (fields.get("disk") ?? []).flatMap((line) => {
-    const [, used, free, inodes, freeInodes, mount] = /^ *(\d+) +(\d+) +(\S+) +(\S+) +(.+)$/.exec(line) ?? [];
-    if (mount === undefined) return [];
-    const bytes = { usedBytes: Number(used) * 1024, freeBytes: Number(free) * 1024 };
-    return [{ mount, ...bytes, inodes: Number(inodes) || 0, freeInodes: Number(freeInodes) || 0 }];
-  });
+  const read = (key: string): readonly Disk[] =>
+    (fields.get(key) ?? []).flatMap((line) => {
+      const [, used, free, inodes, freeInodes, mount] = /^ *(\d+) +(\d+) +(\S+) +(\S+) +(.+)$/.exec(line) ?? [];
+      if (mount === undefined) return [];
+      const bytes = { usedBytes: Number(used) * 1024, freeBytes: Number(free) * 1024 };
+      return [{ mount, ...bytes, inodes: Number(inodes) || 0, freeInodes: Number(freeInodes) || 0 }];
+    });
+  const disks = [...read("dataDisk").map((disk): Disk => ({ ...disk, isData: true })), ...read("disk")];
   return [...new Map(disks.map((disk) => [disk.mount, disk])).values()];
 }
 
@@ -59,7 +66,7 @@ export function judgeDisks(machine: string, disks: readonly Disk[]): readonly Fi
     const what = `the disks of ${machine} cannot be read`;
     return [unknown("disks.unknown", [machine], what, onMachines([machine], "df", "-h"))];
   }
-  return disks.flatMap(({ mount, usedBytes, freeBytes, inodes, freeInodes }) => {
+  return disks.flatMap(({ mount, usedBytes, freeBytes, inodes, freeInodes, isData }) => {
     const measures = [
       { unit: "bytes", free: freeBytes, all: usedBytes + freeBytes, left: bytesText(freeBytes), flag: "-h" },
       { unit: "inodes", free: freeInodes, all: inodes, left: `${freeInodes} inodes`, flag: "--inodes" },
@@ -69,7 +76,8 @@ export function judgeDisks(machine: string, disks: readonly Disk[]): readonly Fi
       if (kind === undefined) return [];
       const state = kind === "problem" ? "full, so tasks fail there" : "nearly full";
       const used = `${Math.floor(100 * (1 - free / all))}% used, ${left} free`;
-      const what = `${mount} on ${machine} is ${state} (${used}): enlarge the disk, or free space in its largest folders`;
+      const enlarge = isData ? "raise its size in the cluster file and run belt up" : "enlarge the disk";
+      const what = `${mount} on ${machine} is ${state} (${used}): ${enlarge}, or free space in its largest folders`;
       const largest = `du -x ${flag} -d 3 ${quoteArgument(mount)} | sort -h | tail -n 20`;
       const fix = onMachines([machine], largest);
       return [finding(kind, kind === "problem" ? "disks.full" : "disks.nearly-full", [machine], what, fix)];

@@ -66,6 +66,8 @@ const schema = z.looseObject({
     .array(z.object({ volume: z.string(), node: z.string(), from: z.number(), to: z.number() }))
     .readonly()
     .optional(),
+  /** The backups of which the store has lost a part, as a text. */
+  damaged: z.string().optional(),
   /** When the last backup of all volumes that had no failure began. */
   backedUpAt: z.string().optional(),
 });

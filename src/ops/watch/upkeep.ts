@@ -253,7 +253,7 @@ async function duePruning(
     const disks = await readDisks(await sessions.connect(machine, readingDeadlineMs, outer), outer);
     if (!node?.manager) await sessions.drop(machine);
     const isLow = ({ usedBytes, freeBytes }: Disk) => freeBytes < least.bytes + least.share * (usedBytes + freeBytes);
-    return disks.some(isLow) ? [name] : [];
+    return disks.some((disk) => !disk.isData && isLow(disk)) ? [name] : [];
   });
   const low = read.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
   if (low.length === 0) return undefined;

@@ -12,7 +12,11 @@ export const volumeBackup: CliCommand = {
   usage: "[volume...]",
   details:
     "Backs up named volumes, dumps, and bind mounts that are on a data disk or whose service has the label belt.backup, and names all other data. A bind mount is called SERVICE:/TARGET, and a dump without a mount SERVICE:dump.\n\nbelt copies them with restic to the store in backup.volumes of the cluster file, and then applies its retention. A service's labels say how its data becomes consistent: belt.backup=stop, or belt.backup.dump=COMMAND. Without one, its files are copied while it runs.\n\nThe key is one of the cluster's: without a backup of the cluster, or the output of belt volume key, nobody can read these backups once the cluster's folder is gone.",
-  options: [dryRun, { flags: "--accept-size", summary: "Accept backups that have shrunk, so that retention goes on" }],
+  options: [
+    dryRun,
+    { flags: "--accept-size", summary: "Accept backups that have shrunk, so that retention goes on" },
+    { flags: "--forget-damaged", summary: "Delete the backups of which the store has lost a part" },
+  ],
   examples: [
     ["belt volume backup", "All volumes"],
     ["belt volume backup shop_db --dry-run", "How this one would be backed up"],
@@ -20,7 +24,7 @@ export const volumeBackup: CliCommand = {
   json: "lines",
   run: (call, context) =>
     perform(context, async ({ volumes }) => {
-      const options = { acceptSize: call.flag("--accept-size") };
+      const options = { acceptSize: call.flag("--accept-size"), forgetDamaged: call.flag("--forget-damaged") };
       if (context.globals.dryRun) {
         const plan = await volumes.planBackup(call.args, context.signal, options);
         for (const line of [

@@ -23,6 +23,7 @@ export const volumeRestore: CliCommand = {
     { flags: "--node <node>", summary: "The machine (default: the one with the volume, else the backup's own)" },
     { flags: "--as <name>", summary: "Restore into a volume of another name" },
     { flags: "--replace", summary: "Allow replacing a volume that has data (--yes does not cover this)" },
+    { flags: "--allow-data-loss", summary: "Restore a dump of which the database rejects a part" },
     { flags: "--timeout <duration>", summary: "How long the services may take to run again (default: 5m)" },
   ],
   examples: [
@@ -46,6 +47,7 @@ export const volumeRestore: CliCommand = {
       node: call.text("--node"),
       as: call.text("--as"),
       replace: call.flag("--replace"),
+      allowDataLoss: call.flag("--allow-data-loss"),
       timeoutMs: parseDuration(call.text("--timeout") ?? "5m", "--timeout"),
     };
     return await perform(context, async ({ volumes }) => {

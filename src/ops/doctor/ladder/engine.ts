@@ -64,7 +64,7 @@ function whyStopped(reading: MachineReading, { isManager }: Standing): Explanati
 
 /** A full disk as the cause of whatever fails on a machine. */
 export function fullDisk({ name, disks }: Pick<MachineReading, "disks" | "name">): Explanation | undefined {
-  const full = disks.find((disk) => judgeDisks(name, [disk]).some(({ code }) => code === "disks.full"));
+  const full = disks.find((disk) => !disk.isData && judgeDisks(name, [disk]).some(({ code }) => code === "disks.full"));
   const [{ fix: largest = "" } = {}] = full ? judgeDisks(name, [full]) : [];
   return full && { cause: `${full.mount} is full`, ...byHand(`free some space. The largest folders: ${largest}`) };
 }

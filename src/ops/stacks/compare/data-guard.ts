@@ -1,6 +1,7 @@
-import { type Holding, titleOf } from "../../../core/data/holdings.ts";
+import { type Holding, isBelow, titleOf } from "../../../core/data/holdings.ts";
 import { isNotedOn } from "../../../core/data/homes.ts";
 import { guardLabelOf, isSourceOf, mountsOf, type SpecMount } from "../../../core/data/mounts.ts";
+import { onMachines } from "../../../core/hosts/on-machines.ts";
 import type { SwarmNode } from "../../../swarm/engine.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { fitsOn, labelOf, modeOf, stackLabel } from "../../../swarm/stacks/spec.ts";
@@ -30,6 +31,7 @@ export async function dataLeftBehind(guarded: Guarded): Promise<readonly Finding
     ...subjects.flatMap((subject) => [
       mayMove ? [] : movedAway(guarded, subject),
       unmounted(guarded, subject),
+      covered(guarded, subject),
       ofOtherStack(guarded, subject),
     ]),
     ...plan.removes.map((name) => ofRemoved(guarded, name)),
@@ -165,6 +167,32 @@ async function unmounted(guarded: Guarded, subject: Subject): Promise<readonly F
     return [finding(isKept ? "problem" : "warning", "data.unmounted", name, text, fix)];
   });
   return (await Promise.all(found)).flat();
+}
+
+/** Whoever adds a volume to keep a service's files expects those that it has already to come along. */
+async function covered(
+  { disks }: Guarded,
+  { name, mounts, mountsBefore, runsOn }: Subject,
+): Promise<readonly Finding[]> {
+  const isMounted = (path: string): boolean => mountsBefore.some(({ target }) => isBelow(target, path));
+  const added = mounts.filter((one) => keepsData(one) && !mountsBefore.some(({ target }) => target === one.target));
+  const answers = await askEach(added.length > 0 ? runsOn.slice(0, 8) : [], (node) => disks.added(node, name));
+  return answers.flatMap(({ node, answer }) =>
+    added.flatMap(({ target, title }) => {
+      if (!answer?.paths.some((path) => isBelow(path, target) && !isBelow(target, path) && !isMounted(path))) return [];
+      const machine = machineNameOf(node);
+      const copy = onMachines(
+        [machine],
+        "docker",
+        "cp",
+        "-a",
+        `${answer.container}:${target}`,
+        `/var/tmp/${answer.container}`,
+      );
+      const found = `${name} has written files to ${target} in its container on ${machine}, and the ${title} will not have them`;
+      return warning("data.covered", name, found, `To save them before the swarm removes that container: ${copy}`);
+    }),
+  );
 }
 
 async function ofRemoved(guarded: Guarded, name: string): Promise<readonly Finding[]> {

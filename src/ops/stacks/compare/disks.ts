@@ -1,3 +1,4 @@
+import { z } from "zod";
 import { answerDeadlineMs, type LiveCluster, reach } from "../../../core/context.ts";
 import type { Holding } from "../../../core/data/holdings.ts";
 import { dataOn, inspectFiles, maxQueriesAtOnce } from "../../../core/data/local-volumes.ts";
@@ -54,6 +55,26 @@ export class Disks {
     return this.#ask(node, async (machine) => {
       const connection = await this.#context.sessions.connect(machine, answerDeadlineMs, this.#signal);
       return await inspectFiles(connection, holdings, measures, this.#signal);
+    });
+  }
+
+  /** A service's running container on a node, and the paths that it has added to its image. */
+  added(
+    node: SwarmNode,
+    service: string,
+  ): Promise<{ readonly container: string; readonly paths: readonly string[] } | undefined> {
+    const changes = z.array(z.object({ Path: z.string(), Kind: z.number() })).nullable();
+    return this.#ask(node, (machine) => {
+      const deadline = { ms: answerDeadlineMs, what: `${machine.name} did not answer` };
+      return withDeadline(deadline, this.#context.deps.clock, this.#signal, async (inner) => {
+        const { engine, calls } = await reach(this.#context, machine, inner);
+        const own = (await engine.storage.containers(inner)).find(
+          ({ isRunning, labels }) => isRunning && labels["com.docker.swarm.service.name"] === service,
+        );
+        if (!own) return undefined;
+        const all = (await calls.get(`/containers/${own.name}/changes`, changes, inner)) ?? [];
+        return { container: own.name, paths: all.flatMap(({ Path, Kind }) => (Kind === 1 ? Path : [])) };
+      }).catch(() => void this.#signal.throwIfAborted()); // a large container must not end the other questions
     });
   }
 

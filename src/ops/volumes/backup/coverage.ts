@@ -40,7 +40,7 @@ export function isCovered(
 export function coverageFindings(
   cluster: ClusterSpec,
   services: readonly Placed[],
-  { backups, leftOut = [], shrunk = [] }: Pick<VolumeRecord, "backups" | "leftOut" | "shrunk">,
+  { backups, leftOut = [], shrunk = [], damaged }: Pick<VolumeRecord, "backups" | "damaged" | "leftOut" | "shrunk">,
 ): readonly Finding[] {
   const wanting = services.filter(({ spec }) => !isExempt(spec));
   const ofSpecs = wanting.flatMap(({ name: service, spec, machines }) =>
@@ -74,7 +74,14 @@ export function coverageFindings(
       belt("volume backup --accept-size", volume).explained("If no data was lost: "),
     ),
   );
-  return [...ofSpecs, ...ofMachines, ...collapsed];
+  const forget = belt("volume backup --forget-damaged").explained("Unless you can bring its files back: ");
+  const loss = visibleLine(`the store has lost data of these backups: ${damaged}`);
+  return [
+    ...ofSpecs,
+    ...ofMachines,
+    ...collapsed,
+    ...(damaged ? [warning("backup.volumes-damaged", "volumes", loss, forget)] : []),
+  ];
 }
 
 function uncovered(name: string, what: string, isCopyable: boolean): Finding {

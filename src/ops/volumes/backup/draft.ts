@@ -6,6 +6,7 @@ import { quoteArgument, quoteCommand } from "../../../util/process/shell.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
 import { runJob } from "../job.ts";
 import type { VolumeHost } from "../volume-host.ts";
+import { headBytes, lacksRows } from "./dump-content.ts";
 import { draftFlags, type Restic, type VolumeBackup } from "./restic.ts";
 import type { Method } from "./select.ts";
 import { pace } from "./stall.ts";
@@ -84,7 +85,7 @@ export function dumpScript(
   // If restic fails, the job ends at once: a dump that is still silent would not notice.
   return `mkfifo "$job/printed" "$job/dump" || exit 1
 docker exec -e "BELT_DUMP=$job" ${quoteCommand([container, ...strictCommand(command)])} >"$job/printed" 2>"$job/errors" & dump=$!
-{ dd bs=1 count=512 of="$job/start" && exec cat "$job/start" -; } <"$job/printed" >"$job/dump" 2>/dev/null & relay=$!
+{ dd bs=1 count=${headBytes} of="$job/start" && exec cat "$job/start" -; } <"$job/printed" >"$job/dump" 2>/dev/null & relay=$!
 dumpers() { grep -lszxF "BELT_DUMP=$job" /proc/[0-9]*/environ | cut -d / -f 3; }
 (
   exec >/dev/null 2>&1 6>&-
@@ -115,6 +116,7 @@ if [ \${size##*:} -le 512 ] && gzip -t <"$job/start" && [ "$(gzip -dc <"$job/sta
   { [ \${size##*:} -le 32 ] && od -An -v -tx1 "$job/start" | tr -d ' \\n' | grep -qE '${emptyStreams}'; }
 then failed "printed a compressed file with nothing in it"; fi 2>/dev/null
 line=$(grep -aiE -m 1 '(^|[ :])(error|fatal)( [0-9]+[^:]*)?:' "$job/errors") && say warning "it exited with 0, but printed: $(printf %.300s "$line")"
+${lacksRows('"$job/start"')} && say warning "its output has no table with rows; is the database or schema the right one?"
 say size "\${size##*:} B"
 sed -n 's/^${shellWarning}//p' "$job/errors" | sort -u | head -n 3 | while read -r line; do say warning "$line"; done
 id=$(grep -o '"snapshot_id":"[0-9a-f]*' "$job/out") && say id "\${id##*\\"}"`;

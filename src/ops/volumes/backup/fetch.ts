@@ -7,7 +7,7 @@ import type { Restic, VolumeBackup } from "./restic.ts";
  */
 export async function fetchBackup(
   restic: Restic,
-  { id, volume, method }: VolumeBackup,
+  { id, volume, method, storedBytes }: VolumeBackup,
   { stage, asFile }: { readonly stage: string; readonly asFile: boolean },
   signal: AbortSignal,
 ): Promise<void> {
@@ -15,11 +15,13 @@ export async function fetchBackup(
   // A bind mount may be a single file.
   const ofFiles = `one=restored/$(ls -A restored)
 if [ -d "$one" ]; then mv -T "$one" _data; else ${asFile ? "" : "rm -d _data; "}mv "$one" _data; fi`;
+  // restic's own repair cuts what is lost out of a snapshot, and keeps its tags.
+  const isWhole = `[ $(wc -c <restored/dump) -ge ${storedBytes ?? 0} ] || { echo "the dump is shorter than it was stored"; exit 1; }`;
   const text = `set -e
 cd ${quoteArgument(stage)}
 sparse=$(command restic restore --help | grep -o -m 1 -e --sparse) || :
 restic restore --no-lock --no-cache --quiet --verify $sparse --target restored ${id} || exit
-${method === "dump" ? `mv restored/dump ${asFile ? "_data/" : "."}` : ofFiles}
+${method === "dump" ? `${isWhole}; mv restored/dump ${asFile ? "_data/" : "."}` : ofFiles}
 rmdir restored
 sync -f .`;
   await restic.run({ title: `restore ${volume} from the backup ${id}`, text }, signal);

@@ -10,6 +10,7 @@ import { visibleLine } from "../../../util/text/visible.ts";
 import { runJob } from "../job.ts";
 import type { Mounter } from "../survey.ts";
 import { serviceIdOf, type VolumeHost } from "../volume-host.ts";
+import { dropsBlindly, lacksRows, rejectionsIn } from "./dump-content.ts";
 import { type Trial, withSandbox } from "./sandbox.ts";
 import { strictCommand } from "./strict-shell.ts";
 
@@ -40,13 +41,15 @@ interface Load extends Pick<Trial, "host" | "service"> {
   readonly stage: string;
   /** How long the command may take to read more of the dump than pipes can hold, or to end. */
   readonly patienceMs?: number;
+  /** Whether a statement that the database rejects fails the load, whatever the command exits with. */
+  readonly isStrict?: boolean;
 }
+
+/** What the error of a strict load says. */
+export const rejected = "the database rejected a part of the dump";
 
 const pipedBytes = 8 * 2 ** 20;
 const stalled = "the load command made no headway";
-
-/** What every load of a plain `pg_dumpall` into a new server prints. */
-const harmless = /(?:role|database) "[^"]*" already exists|current user cannot be dropped/;
 
 /**
  * Loads the dump of a stage in a container.
@@ -56,12 +59,15 @@ const harmless = /(?:role|database) "[^"]*" already exists|current user cannot b
  */
 export async function loadDump(
   context: LiveCluster,
-  { host, service, container, stage, patienceMs }: Load,
+  { host, service, container, stage, patienceMs, isStrict }: Load,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const command = strictCommand(guardLabelOf(service.spec, backupLabels.load) ?? "");
   const seconds = Math.ceil((patienceMs ?? 0) / 1000);
-  const text = `${quoteCommand(["docker", "exec", "-i", container, ...command])} <${quoteArgument(stage)}/dump >/dev/null & load=$!
+  const dump = `${quoteArgument(stage)}/dump`;
+  const text = `${lacksRows(dump)} && say empty yes
+${dropsBlindly(dump)} && say drops yes
+${quoteCommand(["docker", "exec", "-i", container, ...command])} <${dump} >/dev/null & load=$!
 for second in $(seq ${seconds}); do
   sleep 1
   [ "$(sed -n 's/^pos:\\s*//p' /proc/$load/fdinfo/0)" -lt ${pipedBytes} ] || break
@@ -69,16 +75,23 @@ for second in $(seq ${seconds}); do
 done 2>/dev/null
 wait $load`;
   const job = { title: `load the dump of ${service.name}`, text };
-  const { output } = await runJob(context, host.session.connection, job, signal);
+  const { fields, output } = await runJob(context, host.session.connection, job, signal);
   // psql, for one, exits with 0 after errors unless it is told otherwise.
   const lines = output.split("\n").filter(Boolean);
-  const errors = lines.filter((line) => /(?:^|[ :])error(?: \d+[^:]*)?:/i.test(line) && !harmless.test(line));
-  for (const line of errors.length > 0 ? errors.slice(0, 5) : lines.slice(-5))
-    emit(context, { event: "note", message: `${service.name}: ${visibleLine(line.slice(0, 300))}` });
-  if (errors.length === 0) return undefined;
-  const message = `the load command of ${service.name} exited with 0 after ${errors.length === 1 ? "an error" : `${errors.length} errors`}, so data may be missing`;
-  emit(context, { event: "note", message: `${message}. Make it stop at an error; for psql: -v ON_ERROR_STOP=1` });
-  return message;
+  const shown = (line: string): string => visibleLine(line.slice(0, 300));
+  const rejections = rejectionsIn(lines, fields.has("drops"));
+  const said = `the load command of ${service.name} exited with 0, but ${rejected}: ${[...new Set(rejections)].slice(0, 3).map(shown).join("; ")}`;
+  if (rejections.length > 0 && isStrict)
+    throw new BeltError("volume.failed", said, {
+      hint: "Make the dump complete, as with pg_dumpall for roles. To restore what does load, give belt volume restore --allow-data-loss.",
+    });
+  const note = (message: string): void => emit(context, { event: "note", message });
+  for (const line of lines.filter((one) => !one.endsWith(", skipping")).slice(-5))
+    note(`${service.name}: ${shown(line)}`);
+  const emptiness = fields.has("empty") ? `the dump of ${service.name} has no table with rows` : undefined;
+  const doubt = rejections.length > 0 ? said : emptiness;
+  if (doubt) note(`warning: ${doubt}`);
+  return doubt;
 }
 
 /**
@@ -89,7 +102,7 @@ wait $load`;
  */
 export async function loadIsolated(
   context: LiveCluster,
-  trial: Trial & { readonly stage: string; readonly timeoutMs: number; readonly isKept: boolean },
+  trial: Trial & Pick<Load, "isStrict" | "stage"> & { readonly timeoutMs: number; readonly isKept: boolean },
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const { host, service, stage, timeoutMs, isKept } = trial;

@@ -141,7 +141,7 @@ async function tryService(
     if (!dump) return await tryFiles(context, seen, trial, signal);
     const why = await loadIsolated(
       context,
-      { ...trial, stage: dump.stage, timeoutMs: usualStartMs, isKept: false },
+      { ...trial, stage: dump.stage, timeoutMs: usualStartMs, isKept: false, isStrict: true },
       signal,
     );
     return why ? untried(why) : { shown: "loaded", detail: `a throwaway task of ${service.name} loaded its dump` };

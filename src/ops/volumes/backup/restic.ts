@@ -13,6 +13,7 @@ import { type Job, runJob, withBridge } from "../job.ts";
 import type { VolumeHost } from "../volume-host.ts";
 import { boundedRestic, stalled } from "./stall.ts";
 import type { Store } from "./store.ts";
+import { storeHint } from "./store-hints.ts";
 
 const methods = ["idle", "stop", "dump", "live"] as const;
 
@@ -192,6 +193,8 @@ ${text}`;
           hint: `Install a current restic on ${this.host.name} as /usr/local/bin/restic, then run the same command again.`,
           cause,
         });
+      const hint = isBeltError(cause, "volume.failed") && storeHint(cause.message);
+      if (hint) throw new BeltError("volume.failed", messageOf(cause), { hint, cause });
       if (!isBeltError(cause) || !cause.message.includes("wrong password")) throw cause;
       throw new BeltError("volume.failed", `this cluster's key does not open the repository in ${this.#store.name}`, {
         hint: "If it is another cluster's, set BELT_VOLUME_KEY to what belt volume key prints there, or name another place in backup.volumes.to.",
@@ -256,6 +259,21 @@ say damaged yes`;
   async repairIndex(signal: AbortSignal): Promise<void> {
     const text = `if command restic help | grep -q '^ *repair '; then restic repair index --quiet; else restic rebuild-index --quiet; fi`;
     await this.run({ title: `repair the index of ${this.#store.name}`, text }, signal);
+  }
+
+  /** Those of these snapshots that need something which the index lacks. Halves are asked, since each call takes a second. */
+  async damagedAmong(some: readonly VolumeBackup[], signal: AbortSignal): Promise<readonly VolumeBackup[]> {
+    if (some.length === 0) return [];
+    const text = `restic stats --no-lock --mode raw-data ${some.map(({ id }) => id).join(" ")} >"$job/out" 2>&1 && exit
+grep -qE '(id|blob|tree) [^ ]+ not found' "$job/out" || { tail -n 4 "$job/out"; exit 1; }
+say damaged yes`;
+    if (!(await this.run({ title: "find the damaged backups", text }, signal)).has("damaged")) return [];
+    if (some.length === 1) return some;
+    const half = Math.ceil(some.length / 2);
+    return [
+      ...(await this.damagedAmong(some.slice(0, half), signal)),
+      ...(await this.damagedAmong(some.slice(half), signal)),
+    ];
   }
 
   /** belt's snapshots. */

@@ -28,6 +28,8 @@ export interface VolumeRestore extends BackupChoice {
   readonly as?: string | undefined;
   /** Whether a volume that has files may be replaced. It is kept under another name. */
   readonly replace?: boolean | undefined;
+  /** Whether a dump is restored although the database rejects a part of it, provided that the load command succeeds. */
+  readonly allowDataLoss?: boolean | undefined;
   /** How long services may take to run again, in milliseconds; 5 minutes by default. */
   readonly timeoutMs?: number | undefined;
 }

@@ -16,7 +16,7 @@ import type { Mounter } from "../survey.ts";
 import { copyLabels, oldName } from "../volume-host.ts";
 import { type Catalog, readCatalog, recordBackups } from "./catalog.ts";
 import { fetchBackup } from "./fetch.ts";
-import { loadDump, loadIsolated, runningContainer } from "./load.ts";
+import { loadDump, loadIsolated, rejected, runningContainer } from "./load.ts";
 import { isLoneDump, isOn, mountsWith, uses } from "./owners.ts";
 import { Restic, type VolumeBackup } from "./restic.ts";
 import {
@@ -80,7 +80,7 @@ export async function restoreVolumes(
     const [node, names] = [delivery.host.name, delivery.items.map(({ backup }) => backup.volume)];
     const command = commandFor(names, { ...wish, node });
     try {
-      await deliver({ ...delivery, context, catalog, command, timeoutMs }, signal);
+      await deliver({ ...delivery, context, catalog, command, timeoutMs, isStrict: !wish.allowDataLoss }, signal);
       done.push(delivery);
     } catch (error) {
       if (signal.aborted || !isBeltError(error) || error.code === "guard.lock") throw error;
@@ -127,9 +127,11 @@ function expectedOf({ host: { node }, services }: Pick<Delivery, "host" | "servi
   );
 }
 
-function commandFor(names: readonly string[], { backup, node, as }: VolumeRestore): string {
+function commandFor(names: readonly string[], { backup, node, as, allowDataLoss }: VolumeRestore): string {
   const flags = Object.entries({ backup, node, as }).flatMap(([key, value]) => (value ? [`--${key}`, value] : []));
-  return String(belt("volume restore", ...names, ...flags, "--replace"));
+  return String(
+    belt("volume restore", ...names, ...flags, "--replace", ...(allowDataLoss ? ["--allow-data-loss"] : [])),
+  );
 }
 
 function failedAfter(what: string, [service]: readonly string[], cause?: unknown): BeltError {
@@ -157,6 +159,7 @@ interface Delivering extends Delivery {
   /** The command that finishes it after an interruption. */
   readonly command: string;
   readonly timeoutMs: number;
+  readonly isStrict: boolean;
 }
 
 interface Staged extends Item {
@@ -207,7 +210,7 @@ async function deliver(delivering: Delivering, signal: AbortSignal): Promise<voi
 
 /** Loads a dump into its stage. Resolves with why that cannot be done in isolation, if it cannot. */
 async function loadStaged(
-  { context, catalog, host, timeoutMs }: Delivering,
+  { context, catalog, host, command, timeoutMs, isStrict }: Delivering,
   { name, stage, backup, loader: service }: OpenLoad,
   all: readonly Staged[],
   signal: AbortSignal,
@@ -219,11 +222,11 @@ async function loadStaged(
     mounts: mountsWith(service, { ...one.backup, volume: one.name }),
     isEmpty: one.name === name,
   }));
-  const trial = { managers: catalog.seen.managers, host, service, standIns, stage, timeoutMs, isKept: true };
+  const trial = { managers: catalog.seen.managers, host, service, standIns, stage, timeoutMs, isKept: true, isStrict };
   const why = await loadIsolated(context, trial, signal).catch((cause: unknown) => {
     if (!isBeltError(cause, "volume.failed", "task.failed")) throw cause;
     throw new BeltError("volume.failed", `${cause.message}. ${service.name} and its data are as they were`, {
-      hint: `Correct that, or choose another backup: ${belt("volume backups", backup.volume)}`,
+      hint: `Correct that, or choose another backup: ${belt("volume backups", backup.volume)}${cause.message.includes(rejected) ? `\nTo restore what does load: ${command} --allow-data-loss` : ""}`,
       cause,
     });
   });

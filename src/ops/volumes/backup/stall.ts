@@ -56,5 +56,6 @@ restic() {
   timeout --foreground -k 5 \${limit:-0} restic \${option:+-o "$option"} "$@" 6>&- && set -- 0 || set -- $?
   kill $! 2>/dev/null || :
   [ $1 != 124 ] || echo "no answer within $limit s" >&2
+  [ $1 = 0 ] || [ $1 = 3 ] || grep -sE -m 2 '^(ssh|subsystem|kex|Load key|Host key v|Connection)|Permission denied' "$job/ssh" >&2 || :
   return $1
 }`;

@@ -116,7 +116,7 @@ function sftpLines({ to, hostKey }: VolumeBackupSpec, [key = ""]: readonly strin
   return [
     jobFile("key", key),
     jobFile("hosts", `store ${hostKey}`),
-    jobFile("sftp", `exec ${ssh} -p ${port} -l ${quoteArgument(user)} -s -- ${quoteArgument(host)} sftp`),
+    jobFile("sftp", `exec ${ssh} -p ${port} -l ${quoteArgument(user)} -s -- ${quoteArgument(host)} sftp 2>"$job/ssh"`),
     exported({ RESTIC_REPOSITORY: `sftp:store:${folder.replace(/^\/~\//, "")}` }),
     'option="sftp.command=sh $job/sftp"',
   ].join("\n");

@@ -9,7 +9,7 @@ import type { Outcome } from "../../../state/result.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { haltOf } from "../../../swarm/tasks/data-spec.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
-import { findingLine } from "../../../util/finding.ts";
+import { belt, findingLine } from "../../../util/finding.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
 import { backupCommand, mostRecorded, updateVolumeRecord, type VolumeRecord } from "../record.ts";
@@ -17,19 +17,19 @@ import { hostOf, refuseMoving, type Survey, survey } from "../survey.ts";
 import type { VolumeHost } from "../volume-host.ts";
 import { coverageFindings } from "./coverage.ts";
 import { type Drafting, writeDraft } from "./draft.ts";
+import { forgetOld, forgetScript } from "./forget.ts";
 import { collapseOf, expiredOf, seriesIn } from "./history.ts";
 import { resumeAbandoned, whileStopped, whileUnused } from "./pause.ts";
 import { draftTag, isLocked, isStall, Restic, type VolumeBackup, wholeTag } from "./restic.ts";
 import { methodsOf, mountedAs, select, type Unit } from "./select.ts";
 import { storeOf } from "./store.ts";
 
-/** After so long, no command is at work on a draft any more, in milliseconds. */
-const abandonedMs = 2 * 86_400_000;
-
 /** How volumes are backed up. */
 export interface VolumeBackupOptions {
   /** Accepts backups that have collapsed in size, so that retention goes on. */
   readonly acceptSize?: boolean | undefined;
+  /** Deletes the backups of which the store has lost a part. */
+  readonly forgetDamaged?: boolean | undefined;
 }
 
 /** What a backup of volumes would do. */
@@ -54,7 +54,7 @@ export async function planBackup(
   context: ClusterContext,
   names: readonly string[],
   signal: AbortSignal,
-  { acceptSize }: VolumeBackupOptions = {},
+  { acceptSize, forgetDamaged }: VolumeBackupOptions = {},
 ): Promise<VolumeBackupPlan> {
   const store = await storeOf(context);
   const seen = await survey(context, signal);
@@ -80,6 +80,7 @@ export async function planBackup(
       ...all.flatMap(({ warning }) => warning ?? []),
       ...gapsIn(context, seen, names, { backups: [...coming, ...seen.record.backups], leftOut, shrunk }),
       ...(keep && !listing ? [`the backups that keep: ${keep} would delete could not be listed`] : []),
+      ...(forgetDamaged && seen.record.damaged ? [`Delete the damaged backups: ${seen.record.damaged}`] : []),
       ...seen.silent.map(({ why }) => why),
     ],
   };
@@ -89,7 +90,7 @@ export async function planBackup(
 export async function backUpVolumes(
   held: Held,
   names: readonly string[],
-  { acceptSize }: VolumeBackupOptions = {},
+  { acceptSize, forgetDamaged }: VolumeBackupOptions = {},
 ): Promise<VolumeBackupOutcome> {
   const { context, signal } = held;
   const results = new RunResults(context);
@@ -163,7 +164,23 @@ export async function backUpVolumes(
   const last = [...written.values()].at(-1);
   if (last)
     await attempt(last.host.name, async () => {
-      const all = await last.list(signal);
+      let all = await last.list(signal);
+      let damaged = readsAll ? await last.damagedAmong(ownOf([...all.backups, ...all.drafts]), signal) : [];
+      const going = damaged.filter((one) => forgetDamaged || all.drafts.includes(one));
+      if (going.length > 0) {
+        await last.run(
+          {
+            title: "remove damaged backups",
+            text: forgetScript(
+              going.map(({ id }) => id),
+              false,
+            ),
+          },
+          signal,
+        );
+        if (forgetDamaged) emit(context, { event: "note", message: `removed what was damaged: ${titlesOf(going)}` });
+        [all, damaged] = [await last.list(signal), damaged.filter((one) => !going.includes(one))];
+      }
       const own = ownOf(all.backups);
       backups = own.filter((one) => one.at === at);
       if (all.newer) throw all.newer;
@@ -176,14 +193,22 @@ export async function backUpVolumes(
       const recorded = newest
         .slice(0, mostRecorded)
         .map(({ volume, node, machineId, id, at, aliases }) => ({ volume, node, machineId, id, at, aliases }));
-      await save({ backups: recorded, shrunk });
+      await save({ backups: recorded, shrunk, damaged: titlesOf(damaged) || undefined });
       // restic's tag ends with 0 even if it could not write.
       const lost = [...written.keys()].find((draft) => !backups.some((one) => isSame(one, draft)));
       if (lost) throw new BeltError("volume.failed", `${store.name} does not list the new backup of ${lost.volume}`);
-      if (readsAll && (await last.isDamaged(signal)))
-        throw new BeltError("volume.failed", `${store.name} has lost data of earlier backups, so none was removed`, {
-          hint: "Test the new backups: belt volume verify. Then find the damaged ones with restic check, and remove them with restic forget.",
+      if (damaged.length > 0)
+        throw new BeltError("volume.failed", `${store.name} has lost data of earlier backups: ${titlesOf(damaged)}`, {
+          hint: `The new backups are stored. Make sure that nothing else deletes there, such as a bucket's lifecycle rule. Unless you can bring the files back: ${belt("volume backup --forget-damaged", ...names)}`,
         });
+      if (readsAll && (await last.isDamaged(signal)))
+        throw new BeltError(
+          "volume.failed",
+          `${store.name} has errors outside this cluster's backups, so none was removed`,
+          {
+            hint: "See them with restic check, or name a new place in backup.volumes.to.",
+          },
+        );
       await forgetOld({ context, signal, restic: last, at }, { own: shrunk.length > 0 ? [] : own, drafts: all.drafts });
     });
   if (names.length === 0) {
@@ -227,6 +252,11 @@ export async function backUpVolumes(
   return { ...conclude(context, results, machines, again), store: store.name, backups, warnings };
 }
 
+function titlesOf(backups: readonly VolumeBackup[]): string {
+  const titles = backups.slice(0, 10).map(({ id, volume, at }) => `${id} (${volume}, ${at.slice(0, 10)})`);
+  return [...titles, ...(backups.length > 10 ? [`and ${backups.length - 10} more`] : [])].join(", ");
+}
+
 type Located = Pick<VolumeBackup, "node" | "volume">;
 
 function isSame(one: Located, other: Located): boolean {
@@ -250,7 +280,7 @@ function gapsIn(
       .filter(({ id }) => one.tasks.some(({ nodeId }) => nodeId === id))
       .map(machineNameOf),
   }));
-  return coverageFindings(spec, placed, record)
+  return coverageFindings(spec, placed, { ...record, damaged: undefined })
     .filter(({ code }) => names.length === 0 || code === "backup.volumes-shrunk")
     .map((found) => findingLine(found));
 }
@@ -305,32 +335,4 @@ async function backUp(taking: Taking, seen: Survey, unit: Unit, onWhole: (draft:
 /** The name of the machine with this host name; the host name itself if its node is gone. */
 function machineOfHost({ managers }: Survey, hostname: string): string {
   return machineNameOf(managers.observed.nodes.find((node) => node.hostname === hostname) ?? { hostname });
-}
-
-async function forgetOld(
-  { context, restic, at, signal }: Omit<Drafting, "readsAll" | "warn">,
-  { own, drafts }: Readonly<Record<"own" | "drafts", readonly VolumeBackup[]>>,
-): Promise<void> {
-  const { keep } = context.spec.backup?.volumes ?? {};
-  const old = expiredOf(own, keep, at);
-  const spent = drafts.flatMap((one) =>
-    one.at === at || Date.parse(at) - Date.parse(one.at) > abandonedMs ? one.id : [],
-  );
-  if (old.length + spent.length === 0) return;
-  // Some versions of restic end with 0 although the store has refused.
-  const text = `restic forget --quiet ${old.length > 0 ? "--prune" : ""} ${[...old, ...spent].join(" ")} >"$job/out" 2>&1 &&
-  ! grep -q 'unable to remove' "$job/out" || { head -n 2 "$job/out"; exit 1; }`;
-  try {
-    await restic.run({ title: old.length > 0 ? "remove old backups" : "remove drafts", text }, signal);
-  } catch (error) {
-    if (!isBeltError(error, "volume.failed") || (old.length > 0 && (isLocked(error) || isStall(error)))) throw error;
-    // Drafts do no harm, and an append-only store keeps them.
-    if (old.length > 0)
-      throw new BeltError("volume.failed", error.message, {
-        hint: "The new backups are stored. Let the store's credentials delete, or remove backup.volumes.keep from the cluster file.",
-        cause: error,
-      });
-  }
-  if (old.length > 0)
-    emit(context, { event: "note", message: `removed what keep: ${keep} does not keep: ${old.join(", ")}` });
 }
