@@ -109,7 +109,7 @@ it("names a dump without rows, a full data disk, and files that a new mount hide
   expect(await must(rig, `volume verify ${name}`)).toMatch(/only compared.*has no table with rows/s);
 
   await run("fallocate -l $(($(df -k --output=avail /srv/data | tail -n 1) - 60000))K /srv/data/large");
-  expect((await rig.belt("status", "--check")).stdout).toContain("/srv/data on mg1 is nearly full");
+  expect((await rig.belt("status", "--check")).stderr).toContain("/srv/data on mg1 is nearly full");
   await run("rm /srv/data/large");
 
   await run("docker exec $(docker ps -qf name=shop_db) sh -c 'mkdir /tmp/up; echo kept >/tmp/up/file'; mkdir /srv/up");
