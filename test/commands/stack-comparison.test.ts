@@ -368,7 +368,9 @@ describe("the data guard", () => {
     const once = { restart_policy: { condition: "none" } };
     await deploy({ db: db(undefined, on("node1", once)) }, volumes);
     await deploy({ db: db(undefined, once) }, volumes);
-    expect(await diff({ db: db(undefined, once) }, volumes)).toEqual([expect.stringContaining("could start on another")]);
+    expect(await diff({ db: db(undefined, once) }, volumes)).toEqual([
+      expect.stringContaining("could start on another"),
+    ]);
     changeSwarm((swarm) => withStopped(swarm, () => true, world.world().nowMs));
     await world.wait(60_000);
     expect(await diff({ db: db(undefined, once) }, volumes)).toEqual([expect.stringContaining("shop_rows on node1")]);
