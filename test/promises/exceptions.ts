@@ -85,6 +85,10 @@ export const laterEndings: Readonly<Record<string, string>> = {
  */
 export const contradictions: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "9cd58e40": {
+    "a harmful change": "Exit code 0 told scripts to go on during an outage.",
+    "a restart while no manager answers": "Nothing could start the tasks again, so it was not harmless.",
+    "labels and roles": "Drains were refused for the same loss.",
+    "dry runs": "A script that asks first must get the answer of the command itself.",
     "`volume backup` without data":
       "The backup that a label asked for did not exist. Unlabelled mounts and a collapse in size may be harmless, so they only warn.",
     "a dump that loads in part": "A database that lacks a part of its backup was not restored.",
