@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { randomInt } from "node:crypto";
+import { randomInt, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { glob, rm, writeFile } from "node:fs/promises";
@@ -11,7 +11,8 @@ import { S3 } from "@aws-sdk/client-s3";
 import { thisHost } from "./needs.ts";
 import { temporaryFolder } from "./temporary.ts";
 
-const [accessKeyId, secretAccessKey] = ["backups", "the-secret-of-the-bucket"];
+// Tests search the arguments of all processes for the secret, so no other run may have it.
+const [accessKeyId, secretAccessKey] = ["backups", `secret-${randomUUID()}`];
 
 /** SeaweedFS on loopback, with the bucket `backups`. */
 export async function startS3() {
