@@ -181,6 +181,11 @@ it.each(Object.values(lines))("belt %s --dry-run asks nothing and changes nothin
   expect(output).toContain(said);
 });
 
+it("belt volume move says how a bind mount is moved", async () => {
+  const refused = { code: 2, output: expect.stringContaining("copy its folder") };
+  expect(await dry("volume move shop_web:/data node1")).toMatchObject(refused);
+});
+
 it("belt import --dry-run opens the file, and imports nothing", async () => {
   const cwd = path.join(shop.path, "elsewhere");
   await mkdir(path.join(cwd, ".belt"), { recursive: true });

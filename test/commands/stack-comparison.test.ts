@@ -9,6 +9,7 @@ import { withSpec } from "../support/swarm/orchestrator.ts";
 import { hostnameOf } from "../support/unlike.ts";
 import { convertInRealTime } from "../support/world/convert.ts";
 import { stacksIn } from "../support/world/stacks.ts";
+import { volumePath } from "../support/world/storage.ts";
 
 convertInRealTime();
 
@@ -362,6 +363,31 @@ describe("the data guard", () => {
     await deploy({ db: db() }, volumes);
     await deploy({ db: db(undefined, { replicas: 0, ...on("node1") }) }, volumes);
     expect(await refusal({ db: db(undefined, on("node2")) }, volumes)).toMatchObject({ code: "guard.data" });
+  });
+
+  it.each(["volume", "bind"])("lets a service go to a copy of its %s, and back, but not to a twin", async (kind) => {
+    const [source, folder] = kind === "bind" ? ["/srv/rows", "/srv/rows"] : ["rows", volumePath("shop_rows")];
+    const to = (node: string) => [{ db: db([`${source}:/rows`], on(node)) }, volumes] as const;
+    const write = (node: string, written: number) =>
+      changeMachine(node, {
+        paths: { [folder]: { kiB: 2048, written } },
+        volumes: kind === "bind" ? [] : [{ Name: "shop_rows", Driver: "local", Mountpoint: folder }],
+      });
+    changeMachine("node2", { paths: { [folder]: {} } });
+    write("node1", 1_800_000_000);
+    await deploy(...to("node1"));
+    write("node1", 1_800_000_000);
+    expect((await refusal(...to("node2"))).hint).toContain(kind === "bind" ? "rsync -a" : "belt volume move");
+    write("node2", 1_800_000_060);
+    expect(await refusal(...to("node2"))).toEqual({
+      code: "guard.data",
+      message: expect.stringMatching(/node1 \(2.0 MiB, last written \S+:00:00Z\), to .* node2 \(.*:01:00Z\)/),
+      hint: expect.stringMatching(/Compare the copies.*--allow-data-loss/s),
+    });
+    write("node2", 1_800_000_000);
+    expect(await deploy(...to("node2"))).toContain("Nothing is deleted on node1");
+    for (const node of ["node1", "node2"]) write(node, 1_800_000_000);
+    expect(await deploy(...to("node1"))).toContain("Nothing is deleted on node2");
   });
 
   it("warns before a failed service is started again, perhaps elsewhere", async () => {

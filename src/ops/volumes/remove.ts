@@ -29,10 +29,10 @@ export async function planRemoval(
       (one) => one.get(original) && !named.some((going) => going.node === one.name && going.name === original),
     );
     const [own, staying] = await Promise.all([host.describe(name, signal), describeAll(others, original, signal)]);
-    emit(context, {
-      event: "note",
-      message: `to be deleted: ${own}; ${staying ? `stays: ${staying}` : "no other copy was found"}`,
-    });
+    const backup = seen.record.backups.find((one) => one.volume === name && one.node === node);
+    const rest = staying ? `stays: ${staying}` : "no other copy was found on the machines";
+    const stored = backup ? `; its last backup is from ${backup.at.slice(0, 19)}Z` : "";
+    emit(context, { event: "note", message: `to be deleted: ${own}; ${rest}${stored}` });
   }
   return named;
 }

@@ -3,6 +3,7 @@ import { mountsOf } from "../../../src/core/data/mounts.ts";
 import { idleBackupLabels } from "../../../src/ops/stacks/compare/backup-labels.ts";
 import { coverageFindings } from "../../../src/ops/volumes/backup/coverage.ts";
 import { collapseOf, expiredOf } from "../../../src/ops/volumes/backup/history.ts";
+import { verificationFindings } from "../../../src/ops/volumes/backup/verified.ts";
 
 const volume = { Type: "volume", Source: "pg", Target: "/data" };
 const bind = (Source: string) => ({ Type: "bind", Source, Target: "/data" });
@@ -84,4 +85,11 @@ it("retention keeps recent backups, and a whole one beside a collapsed one", () 
   }));
   expect(expiredOf(all, "2d", all[0].at)).toEqual(["07T10"]);
   expect(expiredOf(all.slice(2), "1d", all[0].at)).toEqual([]);
+});
+
+it("warns of a failed verification without a schedule too, but calls none overdue", () => {
+  const codes = (verified) =>
+    verificationFindings({ spec: cluster }, { backups: [{ volume: "pg" }], verified }).map(({ code }) => code);
+  expect(codes({})).toEqual([]);
+  expect(codes({ failure: { at: "2027-01-02T03:04:05Z", why: "no such role" } })).toEqual(["backup.verify-failed"]);
 });

@@ -1,6 +1,7 @@
 import { type Holding, isBelow, titleOf } from "../../../core/data/holdings.ts";
 import { isNotedOn } from "../../../core/data/homes.ts";
 import { guardLabelOf, isSourceOf, mountsOf, type SpecMount } from "../../../core/data/mounts.ts";
+import { type Copy, describeCopies } from "../../../core/data/twins.ts";
 import { onMachines } from "../../../core/hosts/on-machines.ts";
 import type { SwarmNode } from "../../../swarm/engine.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
@@ -13,6 +14,7 @@ import { replacesTasks } from "../differences.ts";
 import type { StackPlan } from "../plan.ts";
 import { askEach, type Disks } from "./disks.ts";
 import type { Subject } from "./subject.ts";
+import { locate } from "./unpinned.ts";
 
 /** What the guard looks at. */
 export interface Guarded {
@@ -114,7 +116,7 @@ async function movedAway(guarded: Guarded, subject: Subject): Promise<readonly F
   // Without tasks, a copy on a node that no longer fits may be an old one.
   const hasHome = plan.nodesOf(holder ?? name).length === 0 && homes.some((node) => fitsOn(spec, node));
   const atRisk = homes.filter((node) => (fitsOn(spec, node) ? mayMove : !hasHome));
-  return (await dataOf(disks, atRisk, { mounts, measures: false })).map(({ node, text }) =>
+  const found = (await dataOf(disks, atRisk, { mounts, measures: false })).map(async ({ node, text }) =>
     fitsOn(spec, node)
       ? finding(
           // Nobody expects a restart to move a service.
@@ -124,13 +126,36 @@ async function movedAway(guarded: Guarded, subject: Subject): Promise<readonly F
           `${name} may start on another node, without ${text}`,
           `To keep the service on that node, add the constraint node.hostname==${node.hostname}${plan.isInPlace ? " first." : ""}`,
         )
-      : problem(
-          "data.moved-away",
-          name,
-          `the constraints of ${name} move it away from ${text}`,
-          `Move the data first; for a volume: belt volume move VOLUME NODE. If the service never needs that data, give the service the label ${dataLabel}=disposable.`,
-        ),
+      : await sentAway(disks, subject, { home: node, text, mounts }),
   );
+  return await Promise.all(found);
+}
+
+/** A service must leave the node with its data. That passes if each node that it may go to has a copy with the same last write. */
+async function sentAway(
+  disks: Disks,
+  { name, mayRunOn }: Subject,
+  { home, text, mounts }: { readonly home: SwarmNode; readonly text: string; readonly mounts: readonly SpecMount[] },
+): Promise<Finding> {
+  const { copies } = await locate(disks, [home, ...mayRunOn], mounts);
+  const { own = [], others = [] } = Object.groupBy(copies, ({ node }) => (node === home ? "own" : "others"));
+  const message = `the constraints of ${name} move it away from ${own.length > 0 && others.length > 0 ? `${describeCopies(own)}, to ${describeCopies(others)}` : text}`;
+  // A twin that started empty may well be newer, so only the same time counts.
+  const isCopied = ({ name: source, writtenMs }: Copy): boolean =>
+    writtenMs !== undefined &&
+    mayRunOn.every((node) =>
+      others.some((one) => one.node === node && one.name === source && one.writtenMs === writtenMs),
+    );
+  if (own.length > 0 && others.length > 0 && own.every(isCopied))
+    return warning("data.moved-away", name, message, `Nothing is deleted on ${machineNameOf(home)}.`);
+  const move = mounts.every(({ kind }) => kind === "volume")
+    ? "Move the data first: belt volume move VOLUME NODE."
+    : "Stop the service, and copy its data with owners and times, as rsync -a does.";
+  const fix =
+    others.length > 0
+      ? `Compare the copies: the service would start without what only ${machineNameOf(home)} has. Nothing is deleted there.`
+      : `${move} If the service never needs that data, give the service the label ${dataLabel}=disposable.`;
+  return problem("data.moved-away", name, message, fix);
 }
 
 /** The data stays on its node and the edit may be meant, so this is refused only for a service that asks for it by its label. */

@@ -1,5 +1,9 @@
 const hints: readonly (readonly [said: RegExp, hint: string])[] = [
   [/the dump command/, ""],
+  [
+    /sftp: no space left/,
+    "The SFTP server of backup.volumes.to is full. Make room there, then run the same command again.",
+  ],
   [/subsystem request failed/, "The server takes the login, but offers no SFTP. Turn that on there."],
   [
     /Host key verification failed/,

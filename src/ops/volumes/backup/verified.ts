@@ -76,20 +76,24 @@ export async function recordVerification<
   return outcome;
 }
 
-/** What is wrong if the cluster file says how often backups are verified, and that has failed or is late. */
+/** A verification that has failed, or that is late by the cluster file's schedule. */
 export function verificationFindings(
   { spec, deps }: Pick<ClusterContext, "deps" | "spec">,
   record: VolumeRecord,
 ): readonly Finding[] {
   const everyMs = spec.backup?.volumes?.verifyEveryMs;
-  if (everyMs === undefined) return [];
   const { at, failure } = verifiedIn(record);
   const fix = belt("volume verify");
   if (failure) {
     const message = `the backups of volumes failed verification at ${failure.at.slice(0, 19)}Z: ${failure.why}`;
     return [warning("backup.verify-failed", "volumes", message, fix)];
   }
-  if (record.backups.length === 0 || (at && deps.clock.now() - Date.parse(at) <= everyMs * grace)) return [];
+  if (
+    everyMs === undefined ||
+    record.backups.length === 0 ||
+    (at && deps.clock.now() - Date.parse(at) <= everyMs * grace)
+  )
+    return [];
   const when = at ? `were last verified at ${at.slice(0, 19)}Z` : "have not been verified yet";
   return [warning("backup.verify-overdue", "volumes", `the backups of volumes ${when}`, fix)];
 }

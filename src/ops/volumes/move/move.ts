@@ -134,6 +134,10 @@ function requireGivenUp(
 }
 
 async function sourceOf(seen: Survey, { volume, from, to }: VolumeMove, signal: AbortSignal): Promise<VolumeHost> {
+  if (volume.includes("/"))
+    throw new BeltError("usage.invalid", "belt moves named volumes, not bind mounts", {
+      hint: "Stop the service, and copy its folder with owners and times, as rsync -a does. Then deploy it with a constraint for the new node.",
+    });
   const asked = from === undefined ? seen.hosts : [hostOf(seen, from)];
   const holders = asked.filter((host) => host.get(volume));
   // The same command again, after the move.
