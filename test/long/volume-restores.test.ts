@@ -186,6 +186,21 @@ it("--mounted restores folders on disks in place, names the rest, and goes on af
   expect(await remains()).toBe("");
 });
 
+it("a nearly full disk is too small for two copies, but takes its backup again once it is empty", async () => {
+  await run("find /srv/whole -mindepth 1 -delete");
+  await using _ = await deploy("full", { web: { script: ":", volumes: ["/srv/whole:/data"] } });
+  const size = await run("echo $(($(df --output=avail -B 1 /srv/whole | tail -n 1) - 20000000))");
+  await run(`fallocate -l ${size} /srv/whole/file`);
+  await must(rig, "volume backup");
+  expect(await must(rig, "volume restore full_web:/data --replace", 4)).toMatch(
+    /\/srv\/whole on mg1 has \d+ MiB free.*room for both. Raise the disk's size\./s,
+  );
+  await run("rm /srv/whole/file");
+  await must(rig, "volume restore full_web:/data --replace");
+  expect(await inTask("full_web", "stat -c %s /data/file")).toBe(size);
+  await run("rm /srv/whole/file");
+});
+
 it("verify blames files only with evidence, and a folder that its service rejects is taken back", async () => {
   await run("mkdir /srv/data/picky");
   const labels = { "belt.backup": "live" };

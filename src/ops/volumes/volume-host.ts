@@ -65,10 +65,11 @@ export interface Room {
 const spareBytes = 64 * 2 ** 20;
 
 /** Why files do not fit, if they do not. */
-export function lackOfRoom(node: string, needed: Room, free: Room): string | undefined {
-  if (needed.bytes + spareBytes > free.bytes)
-    return `${node} has ${bytesText(free.bytes)} free, and needs ${bytesText(needed.bytes + spareBytes)}`;
-  return needed.files > free.files ? `${node} has ${free.files} free inodes, and needs ${needed.files}` : undefined;
+export function lackOfRoom(place: string, needed: Room, free: Room, spare = spareBytes): string | undefined {
+  const [has, needs] = [bytesText(free.bytes), bytesText(needed.bytes)];
+  const amount = spare > 0 ? `${needs}, with ${bytesText(spare)} to spare` : has === needs ? "a little more" : needs;
+  if (needed.bytes + spare > free.bytes) return `${place} has ${has} free, and needs ${amount}`;
+  return needed.files > free.files ? `${place} has ${free.files} free inodes, and needs ${needed.files}` : undefined;
 }
 
 /** The volumes of one machine. Each change can be repeated after an interruption, and none but {@link remove} deletes a file. */

@@ -71,7 +71,7 @@ export async function rehearse(
     const path = host.name === backup.node ? boundPath(seen, host, backup) : undefined;
     // What is on a data disk may not fit on the system's.
     const isTooLarge = () =>
-      requireRoom(host, [{ backup, site: volume }], signal).then(
+      requireRoom([{ backup, site: volume }], signal).then(
         () => false,
         () => true,
       );
@@ -82,7 +82,7 @@ export async function rehearse(
   }
   const fetch = async (backup: VolumeBackup, site: Site): Promise<Fetched> => {
     const isEmpty = backup.method === "dump";
-    await requireRoom(host, [{ backup, site }], signal);
+    await requireRoom([{ backup, site }], signal);
     const stage = await site.open(signal);
     await fetchBackup(new Restic(context, store, host), backup, { stage, asFile: false }, signal);
     const text = `cd ${quoteArgument(stage)} && say size "$(du -sb ${isEmpty ? "dump" : "_data"} | cut -f 1) $(find _data -mindepth 1 -printf x | wc -c)"`;
@@ -95,7 +95,7 @@ export async function rehearse(
   };
   // Backups that do not fit together are compared one by one.
   const all = [...sites].map(([backup, site]) => ({ backup, site }));
-  const fits = await requireRoom(host, all, signal).then(
+  const fits = await requireRoom(all, signal).then(
     () => true,
     () => false,
   );

@@ -136,7 +136,6 @@ export async function planDeliveries(
         async () => {
           const delivery = await check(context, catalog, { host, unit }, signal);
           await requireRoom(
-            host,
             [...deliveries, delivery].flatMap((one) => (one.host === host ? one.items : [])),
             signal,
           );

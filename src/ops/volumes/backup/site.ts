@@ -3,6 +3,7 @@ import { posix } from "node:path";
 import type { LiveCluster } from "../../../core/context.ts";
 import { type Fields, field, mustRunScript } from "../../../core/hosts/steps/script.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { belt } from "../../../util/finding.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
 import { runJob } from "../job.ts";
 import { copyLabels, incomingName, lackOfRoom, oldName, type Room, type VolumeHost } from "../volume-host.ts";
@@ -16,7 +17,8 @@ export interface Site {
   readonly hasOwner: boolean;
   /** The same for sites that share their free space. */
   readonly device: string;
-  room(signal: AbortSignal): Promise<Room>;
+  /** Why this much data does not fit and what would help, if it does not. */
+  shortage(needed: Room, signal: AbortSignal): Promise<{ readonly why: string; readonly hint: string } | undefined>;
   hasFiles(signal: AbortSignal): Promise<boolean>;
   /** Why the data cannot be exchanged, if it cannot. */
   whyFixed(signal: AbortSignal): Promise<string | undefined>;
@@ -48,19 +50,14 @@ export function roomFor(backups: readonly VolumeBackup[]): Room {
 
 /** @throws BeltError `guard.data` if backups do not fit on the file systems of their sites. */
 export async function requireRoom(
-  host: VolumeHost,
   wanted: readonly { readonly backup: VolumeBackup; readonly site: Site }[],
   signal: AbortSignal,
 ): Promise<void> {
   for (const some of Map.groupBy(wanted, ({ site }) => site.device).values()) {
     const backups = some.map(({ backup }) => backup);
-    const lack = some[0] && lackOfRoom(host.name, roomFor(backups), await some[0].site.room(signal));
-    if (lack)
-      throw new BeltError("guard.data", `cannot restore ${backups.map(({ volume }) => volume).join(", ")}: ${lack}`, {
-        hint: some[0]?.site.stagedVolume
-          ? `Choose another machine with --node, or make room there: belt prune ${host.name}`
-          : "The present data is kept, so its disk needs room for both. Make room there, or raise the disk's size.",
-      });
+    const lack = await some[0]?.site.shortage(roomFor(backups), signal);
+    const names = backups.map(({ volume }) => volume).join(", ");
+    if (lack) throw new BeltError("guard.data", `cannot restore ${names}: ${lack.why}`, { hint: lack.hint });
   }
 }
 
@@ -72,7 +69,11 @@ export function volumeSite(host: VolumeHost, name: string, labels: Readonly<Reco
     stagedVolume,
     hasOwner: false,
     device: "volumes",
-    room: (signal) => host.free(signal),
+    shortage: async (needed, signal) => {
+      const why = lackOfRoom(host.name, needed, await host.free(signal));
+      const hint = `Choose another machine with --node, or make room there: ${belt("prune", host.name)}`;
+      return why === undefined ? undefined : { why, hint };
+    },
     hasFiles: async (signal) => (await host.measure([name], signal)).files > 0,
     whyFixed: (signal) => host.whyFixed(name, signal),
     open: async (signal) => {
@@ -103,7 +104,8 @@ if [ -d "$path" ]; then say first "$(find "$path" ${ownEntries} -printf x -quit)
 if mountpoint -q "$path"; then say mounted yes; [ -d "$path" ] || say inner "$path"; fi
 findmnt -ln -o TARGET | while read -r one; do case $one in "\${path%/}"/*) say inner "$one" ;; esac; done
 until [ -e "$path" ]; do path=$(dirname "$path"); done
-say free "$(stat -f -c '%a %S %d %c %i' "$path")"`;
+say free "$(stat -f -c '%a %S %d %c %i' "$path")"
+say disk "$(df --output=target "$path" | tail -n 1)"`;
 
 /**
  * A folder or file that is bound into tasks, and that may be missing. A mount point cannot be renamed, so its entries are exchanged, and
@@ -144,11 +146,20 @@ say moved yes`;
   const remove = 'rm -rf --one-file-system "$stage"';
   const [blocks, size, inodes, allInodes, device = ""] = field(found, "free").split(" ");
   const files = allInodes === "0" ? Number.POSITIVE_INFINITY : Number(inodes);
+  const hasFiles = field(found, "first") !== "";
   const site: Site = {
-    hasOwner: field(found, "first") !== "",
-    room: async () => ({ bytes: Number(blocks) * Number(size), files }),
+    hasOwner: hasFiles,
+    shortage: async (needed) => {
+      const free = { bytes: Number(blocks) * Number(size), files };
+      // Nothing else writes to an empty disk, so it may be filled as it was before.
+      const spare = isMountPoint && !hasFiles ? 0 : undefined;
+      const why = lackOfRoom(`${field(found, "disk")} on ${host.name}`, needed, free, spare);
+      const kept = hasFiles ? "The present data is kept, so its disk needs room for both. " : "";
+      const hint = `${kept}Raise the disk's size${isMountPoint ? "" : ", or remove other files from it"}.`;
+      return why === undefined ? undefined : { why, hint };
+    },
     device,
-    hasFiles: async () => field(found, "first") !== "",
+    hasFiles: async () => hasFiles,
     whyFixed: async () => (inner ? `another file system is mounted at ${inner}` : undefined),
     open: async (signal) => {
       const lines = `${remove}; umask 022; mkdir -p -m 700 "$stage"
