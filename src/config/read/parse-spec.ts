@@ -102,6 +102,8 @@ export interface Outline extends Omit<ValidSpec, "spec"> {
   readonly publicKeys: readonly string[];
   readonly providers: readonly string[];
   readonly providerPaths: Readonly<Record<string, string>>;
+  /** Where volumes are backed up, if they are. */
+  readonly volumeStore: string | undefined;
 }
 
 /** What a file refers to, whatever else is wrong with it. Nothing is read or loaded. */
@@ -109,6 +111,7 @@ export function outlineOf(input: Omit<SpecInput, "providers">): Outline {
   const { tree, asked, passwords, unset } = fillIn(input);
   const owners: readonly Path[] = [[], ...(tree ? groupNames(tree) : []).map((name) => ["groups", name])];
   const files = owners.flatMap((owner) => itemsOf(lookUp(tree, [...owner, "host", "files"])));
+  const volumes = lookUp(tree, ["backup", "volumes"]);
   return {
     name: textOf(lookUp(tree, ["name"])),
     asked,
@@ -118,6 +121,7 @@ export function outlineOf(input: Omit<SpecInput, "providers">): Outline {
     publicKeys: itemsOf(lookUp(tree, ["ssh", "authorizedKeys"])).map((item) => textOf(item) ?? ""),
     providers: [...new Set(owners.flatMap((owner) => textOf(lookUp(tree, [...owner, "provider"])) || []))],
     providerPaths: tree ? readProviderPaths(tree, []).paths : {},
+    volumeStore: volumes && textOf(lookUp(volumes, ["to"]) ?? lookUp(tree, ["backup", "to"])),
   };
 }
 

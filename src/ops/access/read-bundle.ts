@@ -109,7 +109,7 @@ export async function skeletonOf(file: FileWithValues, name: string, deps: Depen
 /** What a bundle does not bring along and another host must supply: a sentence each, with the way to supply it. Pure. */
 export function lacksOf(bundle: Bundle, builtIn: readonly string[]): readonly string[] {
   const file = fileOf(bundle);
-  const { copied, publicKeys, providers, providerPaths } = outlineIn(file, {});
+  const { copied, publicKeys, providers, providerPaths, volumeStore = "" } = outlineIn(file, {});
   const files = [
     ...copied.filter((name) => !bundle.files?.some((one) => one.name === name)),
     ...publicKeys.filter((name, at) => !isKeyItself(name) && !bundle.operatorKeys.some(({ index }) => index === at)),
@@ -120,6 +120,9 @@ export function lacksOf(bundle: Bundle, builtIn: readonly string[]): readonly st
     ...lackingValues(bundle, file),
     ...files.map((name) => `${name} is not included: the file must exist at that path when you import or restore`),
     ...packages.map((name) => `the provider ${name} is not included: npm install beltkit-provider-${name}`),
+    ...(volumeStore.startsWith("sftp://")
+      ? ["BELT_SFTP_KEY is not included: keep that key, or no volume can be restored"]
+      : []),
   ];
 }
 

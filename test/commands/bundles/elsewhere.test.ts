@@ -219,3 +219,13 @@ it("a provider at a path is named by the backup and by verify, and found from th
   await shop.succeeds(["restore", shop.backup]);
   expect((await shop.spec()).providerPaths).toEqual({ mine: shop.at("new/mine.js") });
 });
+
+it("the key of an SFTP store is named by the backup and by verify", async () => {
+  const hostKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
+  await using shop = await lost(
+    `${plain}backup: { to: ./b, volumes: { to: "sftp://me@localhost/v", hostKey: ${hostKey} } }\n`,
+  );
+  shop.destroy();
+  for (const said of [shop.said.backup, await shop.succeeds(["backup", "verify", shop.backup])])
+    expect(said).toContain("BELT_SFTP_KEY is not included");
+});
