@@ -106,7 +106,11 @@ it("makes whole backups in a store that has lost a file, and says if earlier one
   expect((await backups("lossy")).slice(1)).toEqual([whole]);
   expect(await must(rig, "status")).not.toContain("has lost");
   await must(rig, "volume backup lossy");
-  await must(rig, "volume rm lossy --yes");
+  rmSync(`${watched.cwd}/lossy`, { recursive: true });
+  for (const line of ["volume backup lossy", "volume backup lossy", "status"])
+    expect(await must(rig, line)).toContain("no longer has the backups of");
+  expect(await must(rig, "volume backup --forget-damaged lossy")).not.toContain("no longer has");
+  expect(await must(rig, "volume rm lossy --yes")).toContain("its last backup is from");
   await store("");
 });
 

@@ -68,6 +68,8 @@ const schema = z.looseObject({
     .optional(),
   /** The backups of which the store has lost a part, as a text. */
   damaged: z.string().optional(),
+  /** The store of the last run, and the time of the newest backup that is no longer there, as when its disk is not mounted. */
+  store: z.object({ name: z.string(), lacks: z.string().optional() }).optional(),
   /** When the last backup of all volumes that had no failure began. */
   backedUpAt: z.string().optional(),
 });

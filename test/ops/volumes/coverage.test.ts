@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { mountsOf } from "../../../src/core/data/mounts.ts";
 import { idleBackupLabels } from "../../../src/ops/stacks/compare/backup-labels.ts";
 import { coverageFindings } from "../../../src/ops/volumes/backup/coverage.ts";
-import { collapseOf, expiredOf } from "../../../src/ops/volumes/backup/history.ts";
+import { collapseOf, expiredOf, lackedBy } from "../../../src/ops/volumes/backup/history.ts";
 import { verificationFindings } from "../../../src/ops/volumes/backup/verified.ts";
 
 const volume = { Type: "volume", Source: "pg", Target: "/data" };
@@ -92,4 +92,17 @@ it("warns of a failed verification without a schedule too, but calls none overdu
     verificationFindings({ spec: cluster }, { backups: [{ volume: "pg" }], verified }).map(({ code }) => code);
   expect(codes({})).toEqual([]);
   expect(codes({ failure: { at: "2027-01-02T03:04:05Z", why: "no such role" } })).toEqual(["backup.verify-failed"]);
+});
+
+it.each([
+  ["has the last run", {}, ["1", "2"], undefined],
+  ["is empty", {}, [], "2"],
+  ["has only older runs", {}, ["1"], "2"],
+  ["is another one", { name: "/old" }, [], undefined],
+  ["has only what came after the loss", { lacks: "1" }, ["2"], "1"],
+  ["is mounted again", { lacks: "1" }, ["1"], undefined],
+])("tells what a store lacks that %s", (_, store, times, lacks) => {
+  const record = { store: { name: "/mnt", ...store }, backups: [{ at: "2" }] };
+  const stored = times.map((at) => ({ at }));
+  expect(lackedBy("/mnt", stored, record)).toBe(lacks);
 });

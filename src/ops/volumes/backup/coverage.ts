@@ -40,7 +40,13 @@ export function isCovered(
 export function coverageFindings(
   cluster: ClusterSpec,
   services: readonly Placed[],
-  { backups, leftOut = [], shrunk = [], damaged }: Pick<VolumeRecord, "backups" | "damaged" | "leftOut" | "shrunk">,
+  {
+    backups,
+    leftOut = [],
+    shrunk = [],
+    damaged,
+    store,
+  }: Pick<VolumeRecord, "backups" | "damaged" | "leftOut" | "shrunk" | "store">,
 ): readonly Finding[] {
   const wanting = services.filter(({ spec }) => !isExempt(spec));
   const ofSpecs = wanting.flatMap(({ name: service, spec, machines }) =>
@@ -75,12 +81,18 @@ export function coverageFindings(
     ),
   );
   const forget = belt("volume backup --forget-damaged").explained("Unless you can bring its files back: ");
-  const loss = visibleLine(`the store has lost data of these backups: ${damaged}`);
+  const losses = [
+    damaged && `the store has lost data of these backups: ${damaged}`,
+    store?.lacks &&
+      `${store.name} no longer has the backups of ${store.lacks.slice(0, 19)}Z; check that its disk is mounted, and that nothing else deletes there`,
+  ].filter(Boolean);
   return [
     ...ofSpecs,
     ...ofMachines,
     ...collapsed,
-    ...(damaged ? [warning("backup.volumes-damaged", "volumes", loss, forget)] : []),
+    ...(losses.length > 0
+      ? [warning("backup.volumes-damaged", "volumes", visibleLine(losses.join(". ")), forget)]
+      : []),
   ];
 }
 

@@ -1,5 +1,6 @@
 /** What follows from the earlier backups of a volume: whether a new one has collapsed, and which may go. All pure. */
 import { parseKeep, superfluous } from "../../../util/retention.ts";
+import type { VolumeRecord } from "../record.ts";
 import type { VolumeBackup } from "./restic.ts";
 
 type Dated = Pick<VolumeBackup, "at" | "id" | "machineId" | "shrunkFrom" | "volume">;
@@ -34,4 +35,16 @@ export function collapseOf(now: Sized, previous: Sized | undefined): number | un
   const [from, to] = isAlike ? [previous.storedBytes, storedBytes] : [previous.bytes, now.bytes];
   // A few small files halve in ordinary use.
   return to < from / (isDump || from >= 2 ** 20 ? 2 : 10) ? from : undefined;
+}
+
+/** The time of the last recorded run, if a store that had it lacks it now. That stands until the store has older backups again. */
+export function lackedBy(
+  name: string,
+  stored: readonly Pick<Dated, "at">[],
+  { store, backups: [last] }: Pick<VolumeRecord, "backups" | "store">,
+): string | undefined {
+  if (store?.name !== name) return undefined;
+  const { lacks } = store;
+  if (lacks !== undefined) return stored.some(({ at }) => at <= lacks) ? undefined : lacks;
+  return last && !stored.some(({ at }) => at >= last.at) ? last.at : undefined;
 }

@@ -18,7 +18,7 @@ import type { VolumeHost } from "../volume-host.ts";
 import { coverageFindings } from "./coverage.ts";
 import { type Drafting, writeDraft } from "./draft.ts";
 import { forgetOld, forgetScript } from "./forget.ts";
-import { collapseOf, expiredOf, seriesIn } from "./history.ts";
+import { collapseOf, expiredOf, lackedBy, seriesIn } from "./history.ts";
 import { resumeAbandoned, whileStopped, whileUnused } from "./pause.ts";
 import { draftTag, isLocked, isStall, Restic, type VolumeBackup, wholeTag } from "./restic.ts";
 import { methodsOf, mountedAs, select, type Unit } from "./select.ts";
@@ -193,7 +193,14 @@ export async function backUpVolumes(
       const recorded = newest
         .slice(0, mostRecorded)
         .map(({ volume, node, machineId, id, at, aliases }) => ({ volume, node, machineId, id, at, aliases }));
-      await save({ backups: recorded, shrunk, damaged: titlesOf(damaged) || undefined });
+      const older = all.backups.filter((one) => one.at !== at);
+      const lacks = forgetDamaged ? undefined : lackedBy(store.name, older, record);
+      await save({
+        backups: recorded,
+        shrunk,
+        damaged: titlesOf(damaged) || undefined,
+        store: { name: store.name, lacks },
+      });
       // restic's tag ends with 0 even if it could not write.
       const lost = [...written.keys()].find((draft) => !backups.some((one) => isSame(one, draft)));
       if (lost) throw new BeltError("volume.failed", `${store.name} does not list the new backup of ${lost.volume}`);
@@ -272,7 +279,7 @@ function gapsIn(
   { spec }: ClusterContext,
   { services, managers }: Survey,
   names: readonly string[],
-  record: Pick<VolumeRecord, "backups" | "leftOut" | "shrunk">,
+  record: Pick<VolumeRecord, "backups" | "leftOut" | "shrunk" | "store">,
 ): readonly string[] {
   const placed = services.map((one) => ({
     ...one,
@@ -281,7 +288,7 @@ function gapsIn(
       .map(machineNameOf),
   }));
   return coverageFindings(spec, placed, { ...record, damaged: undefined })
-    .filter(({ code }) => names.length === 0 || code === "backup.volumes-shrunk")
+    .filter(({ code }) => names.length === 0 || code === "backup.volumes-shrunk" || code === "backup.volumes-damaged")
     .map((found) => findingLine(found));
 }
 
