@@ -33,7 +33,9 @@ export interface Stacks {
     options: DataLossConsent & { readonly to?: number | undefined },
     signal: AbortSignal,
   ): Promise<StackDiff>;
-  /** Removes a stack with its networks, secrets, configs and revisions; volumes stay. @throws BeltError `stack.failed` */
+  /** Warnings of the anonymous volumes with files that `remove` would delete. Changes nothing. */
+  losses(name: string, signal: AbortSignal): Promise<readonly string[]>;
+  /** Removes a stack with its networks, secrets, configs and revisions; named volumes stay. @throws BeltError `stack.failed` */
   remove(name: string, options: Pick<StackOptions, "timeoutMs">, signal: AbortSignal): Promise<Outcome>;
 }
 
@@ -65,6 +67,7 @@ export function stacksOn(context: ClusterContext): Stacks {
       ),
     diffRollback: async (name, options, signal) =>
       (await import("../ops/stacks/rollback.ts")).diffRollback(context, { ...options, name }, signal),
+    losses: (name, signal) => inspecting(async () => (await deploying()).lossesOfRemoval(context, name, signal)),
     remove: (name, options, outer) =>
       locked("rm", outer, async ({ signal }) =>
         (await import("../ops/stacks/remove.ts")).removeStack(context, { ...options, name }, signal),

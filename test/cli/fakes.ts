@@ -317,6 +317,7 @@ export function fakeCluster(given: ClusterChange = {}): Cluster {
       list: unscripted("list"),
       rollback: unscripted("rollback"),
       diffRollback: unscripted("diffRollback"),
+      losses: async () => [],
       remove: unscripted("remove"),
       ...change.stacks,
     },

@@ -390,6 +390,27 @@ describe("the data guard", () => {
     expect(await deploy(...to("node1"))).toContain("Nothing is deleted on node2");
   });
 
+  it("names the files in an image's own volume when they appear, and before they are deleted", async () => {
+    const Name = "a".repeat(64);
+    const Labels = { "com.docker.swarm.service.name": "shop_db" };
+    changeMachine("node1", {
+      containers: [
+        { Id: "db", State: "running", Labels, Mounts: [{ Type: "volume", Name, Destination: "/rows/data", RW: true }] },
+      ],
+      volumes: [{ Name, Driver: "local", Mountpoint: volumePath(Name) }],
+      paths: { [volumePath(Name)]: { kiB: 4096 } },
+    });
+    const what = "anonymous volume aaaaaaaaaaaa at /rows/data (4.0 MiB) on node1";
+    expect(await deploy({ db: db() }, volumes)).toContain(`a new task starts without those files: ${what}`);
+    expect(await deploy({ db: db() }, volumes)).toBe("");
+    expect((await diff({ db: db(["rows:/rows/data"]) }, volumes)).join()).toContain(`shop_db loses ${what}`);
+    const careful = db(undefined, on("node1", { labels: { "belt.data": "keep" } }), { environment: ["A=2"] });
+    expect(await refusal({ db: careful }, volumes)).toMatchObject({ code: "guard.data" });
+    const removal = expect.stringContaining(`removing shop_db deletes ${what}`);
+    expect(await stacks.warnings({ ...(await files({ web: app() })), prune: true })).toContainEqual(removal);
+    expect(await world.with((one) => one.stacks.losses("shop", signal))).toEqual([removal]);
+  });
+
   it("warns before a failed service is started again, perhaps elsewhere", async () => {
     const once = { restart_policy: { condition: "none" } };
     await deploy({ db: db(undefined, on("node1", once)) }, volumes);

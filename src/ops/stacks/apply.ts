@@ -1,4 +1,5 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
+import { isKept, mountsOf } from "../../core/data/mounts.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import { keepingStack } from "../../core/run/stack-lease.ts";
@@ -31,9 +32,12 @@ import { forAll } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
 import { digest } from "../../util/digest.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
+import type { Finding } from "../../util/finding.ts";
 import { inRounds, newClaims, refusedPort, sharedClaims } from "./claims.ts";
 import { type Comparing, compareStack } from "./compare/compare.ts";
+import { Disks } from "./compare/disks.ts";
 import { findingText, refuseFindings } from "./compare/finding.ts";
+import { hiddenMounts } from "./compare/image-volumes.ts";
 import { isSameNetwork } from "./compare/networks.ts";
 import { type Awaited, concludeSettled, converge, isSettled } from "./converge.ts";
 import { differences, fieldChanges, isRunTime, replacesTasks } from "./differences.ts";
@@ -44,7 +48,7 @@ import { push } from "./push.ts";
 import { brokenAmong, replacedBy } from "./releases.ts";
 import { removedHaveStopped, removeObject, removeUnneeded, unneededIn } from "./remove.ts";
 import { isUnstarted, runMigration } from "./run-migration.ts";
-import { sampler } from "./sample.ts";
+import { nodesRunning, sampler } from "./sample.ts";
 import type { StackDiff, StackOptions } from "./types.ts";
 import { waitFor, waitingSpec, waitingWarnings, waitOf } from "./waiting.ts";
 import { writeService } from "./write-service.ts";
@@ -121,14 +125,12 @@ export async function applyStack(context: LiveCluster, request: Applying, signal
   // A rollback leaves migrations alone, and has said so.
   const kept = keeps.filter((name) => applying.restores === undefined || !isJob(live.services.get(name)?.spec ?? {}));
   const left = `services that are no longer in the Compose files were kept: ${kept.join(", ")}; to remove them, deploy with --prune`;
-  for (const message of [
-    ...findings.map(findingText),
-    ...waitingWarnings(live.services.values()),
-    ...(kept.length > 0 && !unselected ? [left] : []),
-  ]) {
+  const warn = (message: string): void => {
     emit(context, { event: "note", message });
     applying.onWarning?.(message);
-  }
+  };
+  for (const message of [...findings.map(findingText), ...waitingWarnings(live.services.values())]) warn(message);
+  if (kept.length > 0 && !unselected) warn(left);
   if (applying.restores !== undefined && plan.removes.length > 0)
     emit(context, { event: "note", message: `this rollback removes ${plan.removes.join(", ")}` });
   const hasPushed = await push(context, applying, signal);
@@ -149,7 +151,8 @@ export async function applyStack(context: LiveCluster, request: Applying, signal
         throw error;
       }
       const read = () => readStack(managers, live.name, signal);
-      let after = await read();
+      let [after, hidden] = await Promise.all([read(), newlyHidden(context, applying, signal)]);
+      for (const found of hidden) warn(findingText(found));
       // An older belt, which knows no lease, may have deployed this stack meanwhile; it then decides what to remove.
       if (after.revisions[0]?.number !== number) return await mark({ state: "good" });
       await removeServices(context, applying, plan.removes, signal);
@@ -164,6 +167,22 @@ export async function applyStack(context: LiveCluster, request: Applying, signal
   await context.journal.closeOpen((intent) => intent.on === on); // of interrupted commands
   results.changed = hasWork || hasPushed || (newest !== undefined && !isGood(newest) && !isRecorded);
   return conclude(context, results, [], `belt ps ${live.name}`);
+}
+
+/** Checks the mounts of the services that have got a new image or new mounts, now that their tasks run. */
+async function newlyHidden(
+  context: LiveCluster,
+  { plan: { live, writes }, managers }: Applying,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  const specs = writes.flatMap(({ spec, changed }) => {
+    const isNew = !live.services.has(nameOf(spec)) || changed.some(({ path }) => /\.(?:Image|Mounts)\b/.test(path));
+    return isNew && mountsOf(spec).some(isKept) ? [spec] : [];
+  });
+  if (specs.length === 0) return [];
+  const [now, disks] = [await sampler(context, managers, live.name)(signal), new Disks(context, managers, signal)];
+  const nodesOf = (spec: RawObject) => nodesRunning(now, managers.observed.nodes, nameOf(spec));
+  return (await forAll(specs, (spec) => hiddenMounts(disks, spec, nodesOf(spec)))).flat();
 }
 
 /** Runs the migrations that are due, each after the services that it needs, and changes no other service. */

@@ -3,11 +3,13 @@ import { openSwarm } from "../../core/observe/open-swarm.ts";
 import { requireUnleased } from "../../core/run/stack-lease.ts";
 import type { Outcome } from "../../state/result.ts";
 import { readStack, withConfigs } from "../../swarm/stacks/live.ts";
+import { forAll } from "../../util/async/concurrency.ts";
 import { reportOf } from "../../util/finding.ts";
 import { type Applying, applyStack, expiredBy } from "./apply.ts";
 import { askAhead, type Comparing, compareStack } from "./compare/compare.ts";
 import { Disks } from "./compare/disks.ts";
 import { findingText } from "./compare/finding.ts";
+import { lostWithService } from "./compare/image-volumes.ts";
 import { convertStack, requireStackName } from "./compose/convert.ts";
 import { desiredStack } from "./desired.ts";
 import { withPins } from "./pins.ts";
@@ -24,6 +26,17 @@ export async function diffStack(
 ): Promise<StackDiff> {
   const prepared = await prepare(context, stack, signal);
   return await diffWithWarnings(context, { ...prepared, allowDataLoss: stack.allowDataLoss ?? false }, signal);
+}
+
+/** Warnings of the data that Docker would delete with a stack. */
+export async function lossesOfRemoval(
+  context: LiveCluster,
+  name: string,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const { live, disks, nodesOf } = await findStack(context, { name }, signal);
+  const found = await forAll([...live.services.values()], (one) => lostWithService(disks, one.spec, nodesOf(one.name)));
+  return found.flat().map(findingText);
 }
 
 /** Whether services may leave their data behind. */

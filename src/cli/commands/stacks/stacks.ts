@@ -290,7 +290,7 @@ export const stackRollback: CliCommand = {
 export const stackRm: CliCommand = {
   usage: "<stack>",
   details:
-    "Removes its services, waits until their tasks have stopped, and removes its networks, secrets, configs and revisions. Volumes stay.",
+    "Removes its services, waits until their tasks have stopped, and removes its networks, secrets, configs and revisions. Named volumes stay; anonymous ones with files are listed first.",
   options: [dryRun, { flags: "--timeout <duration>", summary: "How long to wait for its tasks to stop (default: 2m)" }],
   examples: [["belt stack rm shop", "Remove the stack shop"]],
   json: "lines",
@@ -305,11 +305,12 @@ export const stackRm: CliCommand = {
         context,
         `remove the stack ${name} of cluster ${cluster}, with ${count(services.length, "service")}, and its networks, secrets and configs`,
       );
+      for (const loss of await stacks.losses(name, context.signal)) say(context, loss);
       const text = `Remove the stack ${name} of cluster ${cluster}, with ${count(services.length, "service")} and its secrets? There is no rollback.`;
       if (!(await confirm(context, { text, what: `removing the stack ${name}` }))) return exitCodes.declined;
       return {
         outcome: await stacks.remove(name, { timeoutMs }, context.signal),
-        done: `Removed ${name}; its volumes stay`,
+        done: `Removed ${name}; its named volumes stay`,
         unchanged: `Nothing changed: the swarm has no stack ${name}`,
       };
     });

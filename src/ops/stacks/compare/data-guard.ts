@@ -13,6 +13,7 @@ import { bytesText } from "../../../util/text/bytes-text.ts";
 import { replacesTasks } from "../differences.ts";
 import type { StackPlan } from "../plan.ts";
 import { askEach, type Disks } from "./disks.ts";
+import { lostWithService, lostWithTasks } from "./image-volumes.ts";
 import type { Subject } from "./subject.ts";
 import { locate } from "./unpinned.ts";
 
@@ -28,15 +29,19 @@ export interface Guarded {
 
 /** Finds the data that services part from: they start on another node, mount something else, or come back under another name. */
 export async function dataLeftBehind(guarded: Guarded): Promise<readonly Finding[]> {
-  const { plan, subjects, mayMove } = guarded;
+  const { plan, subjects, disks, mayMove } = guarded;
   const found = await Promise.all([
     ...subjects.flatMap((subject) => [
       mayMove ? [] : movedAway(guarded, subject),
       unmounted(guarded, subject),
+      lostWithTasks(disks, subject),
       covered(guarded, subject),
       ofOtherStack(guarded, subject),
     ]),
-    ...plan.removes.map((name) => ofRemoved(guarded, name)),
+    ...plan.removes.flatMap((name) => [
+      ofRemoved(guarded, name),
+      lostWithService(disks, plan.live.services.get(name)?.asDeployed ?? {}, plan.nodesOf(name)),
+    ]),
   ]);
   return found.flat();
 }
