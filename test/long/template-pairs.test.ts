@@ -5,6 +5,7 @@ import { parse, stringify } from "yaml";
 import { listTemplates } from "../../src/config/templates.ts";
 import { parseRange } from "../../src/util/ranges/ranges.ts";
 import { type InWorld, openInWorld } from "../support/in-world.ts";
+import { hostnameOf } from "../support/unlike.ts";
 import { convertInRealTime } from "../support/world/convert.ts";
 import { stacksIn } from "../support/world/stacks.ts";
 
@@ -51,7 +52,9 @@ describe.each(clusters)("the cluster template $name", ({ file }) => {
     const stacks = stacksIn(world);
     for (const [, secret] of text.matchAll(/file: \.\/([\w.-]+)/g))
       await writeFile(path.join(world.folder, secret), "s3cret");
-    const variables = [...text.matchAll(/^# {3}export (.*)/gm)].flatMap(([, line]) => line.split(" "));
+    const variables = [...text.matchAll(/^# {3}export (.*)/gm)].flatMap(([, line]) =>
+      line.replace("node1", hostnameOf).split(" "),
+    );
     const stack = await stacks.write(name, text, variables);
 
     const warnings = await stacks.warnings(stack);
