@@ -30,6 +30,15 @@ it.each([
   expect(await run(line)).toMatchObject({ code: 2, stderr: expect.stringContaining(message) });
 });
 
+it("belt exec warns that -t changes redirected output", async () => {
+  const exec = async () => 0;
+  expect(await run("exec -t db pg_dump", { exec })).toMatchObject({
+    stdout: "",
+    stderr: expect.stringContaining("CR LF"),
+  });
+  expect(await run("exec db pg_dump", { exec })).toMatchObject({ stderr: "" });
+});
+
 it("belt exec exits with 255 without its node", async () => {
   const exec = () => Promise.reject(new BeltError("engine.unreachable", "node2 is down"));
   expect(await run("exec web", { exec })).toMatchObject({ code: 255, stderr: "belt: node2 is down\n" });

@@ -201,6 +201,15 @@ it("a nearly full disk is too small for two copies, but takes its backup again o
   await run("rm /srv/whole/file");
 });
 
+it("a dump for another service comes with a word on its passwords", async () => {
+  const labels = { "belt.backup.dump": "echo rows", "belt.backup.load": "cat >/data/rows" };
+  const [prod, dev] = ["prod", "dev"].map((name) => ({ script: ":", volumes: [`${name}:/data`], labels }));
+  await using _ = await deploy("pair", { prod, dev }, { prod: {}, dev: {} });
+  await must(rig, "volume backup pair_prod");
+  expect(await must(rig, "volume restore pair_prod --as pair_dev --replace")).toContain("replace those of pair_dev");
+  expect(await inTask("pair_dev", "cat /data/rows")).toBe("rows");
+});
+
 it("verify blames files only with evidence, and a folder that its service rejects is taken back", async () => {
   await run("mkdir /srv/data/picky");
   const labels = { "belt.backup": "live" };

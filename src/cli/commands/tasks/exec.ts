@@ -124,7 +124,13 @@ function isInteractive(call: Call, { io }: CliContext, { argv }: TaskCommand): b
 }
 
 /** The user's terminal, if the command is to have one. */
-function terminalOf(call: Call, { io }: CliContext): TaskExecOptions["terminal"] {
+function terminalOf(call: Call, context: CliContext): TaskExecOptions["terminal"] {
+  const { io } = context;
+  if (call.flag("--tty") && !io.terminal.stdout)
+    say(
+      context,
+      "With -t, each line feed becomes CR LF, which corrupts a dump or an archive. For exact output, leave -t out.",
+    );
   const hasTerminal = io.terminal.stdin && io.terminal.stdout && !call.flag("--no-tty") && !io.isInBackground();
   return hasTerminal || call.flag("--tty") ? io.streams : undefined;
 }

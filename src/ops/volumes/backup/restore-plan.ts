@@ -143,9 +143,14 @@ export async function planDeliveries(
         },
       );
   if (deliveries.length === 0) throwFirst(context, refused);
-  for (const { name, loader } of deliveries.flatMap(({ items }) => items))
+  for (const { name, loader, backup } of deliveries.flatMap(({ items }) => items)) {
     if (loader && isLoneDump({ volume: name }))
       note(`${loader.name} loads ${name} while its clients can reach it. Stop them first, or their writes may be lost`);
+    if (loader && backup.service && backup.service !== loader.name)
+      note(
+        `if the dump of ${backup.service} has passwords, they replace those of ${loader.name}, whose secrets must then match them`,
+      );
+  }
   // An application may not come up before its database has.
   const rank = ({ items }: Delivery): number => Number(!items.some(({ backup }) => /dump|stop/.test(backup.method)));
   return { deliveries: deliveries.sort((a, b) => rank(a) - rank(b)), refused };
