@@ -332,6 +332,12 @@ describe("the data guard", () => {
     expect(await deploy(labelled("keep"), volumes, "shop", { allowDataLoss: true })).toContain(found);
   });
 
+  it("gets a renamed volume back by the name that is suggested", async () => {
+    await deploy({ db: db() }, volumes);
+    const name = suggestedName((await diff({ db: db(["other:/rows"]) }, volumes)).join());
+    expect(await deploy({ db: db(["other:/rows"]) }, { volumes: { other: { name } } })).toBe("");
+  });
+
   it("lets disposable data pass to another service in one deploy, unless either service must be alone with it", async () => {
     const cache = (labels = {}, mounts?: string[]) =>
       db(mounts, on("node1", { labels: { "belt.data": "disposable", ...labels } }));

@@ -161,6 +161,14 @@ describe("with pinToData", () => {
     expect(stacks.stored()).toEqual([]);
   });
 
+  it("a service without replicas is not said to start, and the printed command starts it", async () => {
+    await deploy({ db: app({ replicas: 0 }) });
+    const { output } = await belt("service", "pin", "shop_db", "node2", "--allow-data-loss");
+    expect(output).not.toContain("starting");
+    await belt(.../stays at 0 replicas.*: belt (.*)/.exec(output)[1].split(" "));
+    expect(place()).toBe("node2");
+  });
+
   it("replicas are named, not put on one volume", async () => {
     expect(await deploy({ db: app({ replicas: 2 }) })).toContain("a replica of shop_db could start on another node");
     expect(pinOf()).toEqual([]);

@@ -4,6 +4,7 @@ import { readEvidence } from "../../core/observe/judge-services.ts";
 import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import type { RawObject, ServiceSpecs, SwarmNode, SwarmTask } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
+import { nameOf, replicasOf } from "../../swarm/stacks/spec.ts";
 import { haltedSpec, haltOf, namesNode, pinnedSpec, resumedSpec } from "../../swarm/tasks/data-spec.ts";
 import { type Judged, judgeAll } from "../../swarm/tasks/judge.ts";
 import { isOwnerUpdating, roomOn } from "../../swarm/tasks/moving.ts";
@@ -12,6 +13,7 @@ import { isSameSpec } from "../../swarm/tasks/previous-spec.ts";
 import { keepingPrevious, releasedSpec } from "../../swarm/tasks/temporary-spec.ts";
 import { poll, waitFor } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
+import { belt } from "../../util/finding.ts";
 import { ofService, rewriteAll, stopwatch } from "../drain/service-specs.ts";
 import type { Mounter, Survey } from "./survey.ts";
 import type { VolumeHost } from "./volume-host.ts";
@@ -113,9 +115,17 @@ export class ServiceGroup {
 
   /** Gives them their replicas back, on this node alone from now on. */
   async startOn({ name, node }: Pick<VolumeHost, "name" | "node">, signal: AbortSignal): Promise<void> {
-    await this.change((spec) => pinnedSpec(resumedSpec(releasedSpec(spec)), node?.hostname ?? name), signal);
-    if (this.#names.length > 0)
-      emit(this.#context, { event: "note", message: `starting ${this.#names.join(", ")} on ${name}` });
+    const idle = new Set<string>();
+    await this.change((spec) => {
+      const own = resumedSpec(releasedSpec(spec));
+      if (replicasOf(own) === 0) idle.add(nameOf(own));
+      return pinnedSpec(own, node?.hostname ?? name);
+    }, signal);
+    const note = (message: string): void => emit(this.#context, { event: "note", message });
+    const starting = this.#names.filter((one) => !idle.has(one));
+    if (starting.length > 0) note(`starting ${starting.join(", ")} on ${name}`);
+    for (const one of idle)
+      note(`${one} stays at 0 replicas. To start it on ${name}: ${belt("service scale", `${one}=1`)}`);
   }
 
   /**

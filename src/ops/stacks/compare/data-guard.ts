@@ -192,7 +192,7 @@ async function unmounted(guarded: Guarded, subject: Subject): Promise<readonly F
             ]
           : [
               `${name} ${instead}, and leaves ${what} behind`,
-              `The data is not deleted; to use it, mount ${old.source} again.`,
+              `The data is not deleted; to use it, mount ${old.source} again${old.kind === "volume" ? `: give a volume "name: ${old.source}" in the Compose file` : ""}.`,
             ];
     return [finding(isKept ? "problem" : "warning", "data.unmounted", name, text, fix)];
   });
