@@ -318,6 +318,18 @@ it.for(["reports", "throws"])(
   },
 );
 
+it("alerts a service's outage while an operator holds the lock", async () => {
+  await using cluster = await open();
+  await using _ = cluster.ann.watch();
+  const rolling = cluster.roll(480_000);
+  await cluster.minutes(1);
+  cluster.serve("api", 1, { constraints: ["node.labels.missing==yes"] });
+  await cluster.minutes(4);
+  expect((await cluster.ann.with(({ state }) => state.lock(signal))).swarm.command).toBe("belt restart");
+  expect(cluster.told(/service api runs 0 of 1/)).toEqual(["begins"]);
+  await rolling;
+});
+
 it("does not call a backup with gaps done, and alerts and resolves each gap once", async () => {
   await using cluster = await open("volumes: { every: 10m }");
   const leftOut = ["one", "two"].map((volume) => ({ volume, node: "node1", what: `the volume ${volume}` }));

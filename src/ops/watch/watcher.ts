@@ -503,7 +503,7 @@ export class Watcher implements AsyncDisposable {
     return wrongIn(decision, known, this.#timers);
   }
 
-  /** Records the heartbeat and the alerts, and drops outdated entries. No alert is raised while an operator holds the lock. */
+  /** Records the heartbeat and the alerts, and drops outdated entries. Under an operator's lock, only alerts on services begin. */
   async #keepRecord(
     { manager, record, nowMs, busy, isOwnWork }: Round,
     { watched, wrong, isStale }: Pick<Decision, "watched"> & { readonly wrong: Wrong; readonly isStale: boolean },
@@ -522,7 +522,8 @@ export class Watcher implements AsyncDisposable {
       // Under a watcher's lock, problems still begin. A repair tells of its machines itself.
       const isRepaired = (key: string): boolean =>
         Object.keys(before.attempts).some((name) => subjectOf(key).endsWith(` ${name}`));
-      const isTold = ({ key, state }: News): boolean => !busy || (isOwnWork && state === "begins" && !isRepaired(key));
+      const isTold = ({ key, state }: News): boolean =>
+        !busy || (state === "begins" && (isOwnWork ? !isRepaired(key) : key.startsWith("services ")));
       return {
         ...withHeartbeat(before, { id: this.#id, who: `${deps.username} on ${deps.hostname}`, nowMs }),
         ...(isCurrent && !busy && settled(before, watched, { timers, forgetMs })),
