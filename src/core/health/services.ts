@@ -11,6 +11,7 @@ import { messageOf } from "../../util/errors.ts";
 import { belt, type Command, type Finding, problem, unknown, warning } from "../../util/finding.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import type { EngineContext, SwarmContext } from "../context.ts";
+import { onMachines } from "../hosts/on-machines.ts";
 import { judgeServices } from "../observe/judge-services.ts";
 import { machinesIn, type Observed } from "../observe/observed.ts";
 import { readingDeadlineMs } from "../observe/query-swarm.ts";
@@ -90,8 +91,13 @@ export async function serviceFindings(
   });
 }
 
+const vxlanExists = "error creating vxlan interface: file exists";
+
+/** A working overlay has its link in a network namespace of its own, so those on the host are leftovers. */
+const removeVxlans = "ls /sys/class/net | grep ^vx-0 | xargs -rn1 ip link delete";
+
 function findingsOf(judged: Judged, { nodes = [] }: Observed): readonly Finding[] {
-  const { service, ready, desired, reason, unclear, down } = judged;
+  const { service, ready, desired, reason, unclear, down, culprit } = judged;
   const { name } = service;
   const details = belt("docker service ps --no-trunc", name);
   if (judged.state === "overrun") {
@@ -102,6 +108,13 @@ function findingsOf(judged: Judged, { nodes = [] }: Observed): readonly Finding[
     return unclear.length > 0 ? [unknown("services.unclear", name, visibleLine(unclearText(name)), details)] : [];
   const what = visibleLine(`service ${name} runs ${ready} of ${desired} tasks: ${reason}`);
   if (judged.isOverlooked) return [problem("services.not-scheduled", name, what, belt("service restart", name))];
+  const stale = nodes.find(({ id }) => id === culprit?.nodeId && culprit.error.includes(vxlanExists));
+  if (stale) {
+    const fix = onMachines([machineNameOf(stale)], "sh", "-c", removeVxlans);
+    return [
+      problem("services.short", name, what, fix.explained("If Docker has left an overlay's link behind, remove it: ")),
+    ];
+  }
   const { pinnedTo, haltedBy } = service.goal;
   const homes = nodes.filter(({ hostname }) => hostname === pinnedTo);
   if (pinnedTo && !haltedBy && !homes.some(isOpen)) return [awayFromHome(name, what, homes.at(-1) ?? pinnedTo)];
