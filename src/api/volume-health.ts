@@ -45,9 +45,9 @@ export async function volumeBackupFindings(
     const names = new Map(observed.nodes?.map((node) => [node.id, machineNameOf(node)]));
     const services = judged
       .filter(({ service }) => !service.isBackupOff)
-      .map(({ service: { id, name } }) => {
+      .map(({ service: { id, name }, running }) => {
         const machines = tasks.get(id)?.flatMap(({ isEnding, nodeId }) => (!isEnding && names.get(nodeId)) || []);
-        return { name, spec: specs.get(id) ?? {}, machines: [...new Set(machines)] };
+        return { name, spec: specs.get(id) ?? {}, machines: [...new Set(machines)], running };
       });
     const gaps = [...coverageFindings(context.spec, services, record), ...verificationFindings(context, record)];
     const { backedUpAt } = record;

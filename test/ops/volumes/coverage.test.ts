@@ -106,3 +106,14 @@ it.each([
   const stored = times.map((at) => ({ at }));
   expect(lackedBy("/mnt", stored, record)).toBe(lacks);
 });
+
+it("advises no dump of a service that does not run", () => {
+  const fixWith = (running) =>
+    coverageFindings(cluster, [{ name: "db", spec: specOf(dump, [volume]), machines: ["n1"], running }], {
+      backups: [],
+    })[0].fix;
+  expect([0, 1].map((running) => String(fixWith(running)))).toEqual([
+    expect.stringMatching(/belt ps db$/),
+    "belt volume backup",
+  ]);
+});

@@ -16,6 +16,8 @@ export interface Placed {
   readonly name: string;
   readonly spec: RawObject;
   readonly machines: readonly string[];
+  /** How many of its tasks run. */
+  readonly running: number;
 }
 
 /** Whether a service wants no backup, or is a throwaway of belt's. */
@@ -49,7 +51,7 @@ export function coverageFindings(
   }: Pick<VolumeRecord, "backups" | "damaged" | "leftOut" | "shrunk" | "store">,
 ): readonly Finding[] {
   const wanting = services.filter(({ spec }) => !isExempt(spec));
-  const ofSpecs = wanting.flatMap(({ name: service, spec, machines }) =>
+  const ofSpecs = wanting.flatMap(({ name: service, spec, machines, running }) =>
     dataOf(spec).flatMap((data): Finding | [] => {
       const { name, mount } = data;
       if (mount?.labels[dataLabel] === "disposable") return [];
@@ -62,7 +64,14 @@ export function coverageFindings(
       const lacking = machines.filter((machine) => !own.some(({ node }) => !hasTwins || node === machine));
       if (lacking.length === 0 || backups.length >= mostRecorded) return [];
       const message = visibleLine(`${what} on ${compressNames(lacking)} has no backup yet`);
-      return warning("backup.volumes-pending", name, message, belt("volume backup"));
+      return warning(
+        "backup.volumes-pending",
+        name,
+        message,
+        data.isDumped && running === 0
+          ? belt("ps", service).explained("A dump needs a running task. To see why there is none: ")
+          : belt("volume backup"),
+      );
     }),
   );
   const ofMachines = leftOut.flatMap(({ volume, node, service, what }) => {
