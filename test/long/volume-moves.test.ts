@@ -219,7 +219,7 @@ it("is finished by the same command after a kill at each point of the journal", 
   }
   expect(point).toBeGreaterThan(10);
   await expectClean();
-});
+}, 2_700_000); // two moves for each point
 
 it("is finished or called off after kills in the copy, and between the renames", async () => {
   const [[from], to] = [await homes(), await other()];
