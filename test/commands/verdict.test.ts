@@ -171,7 +171,7 @@ describe("a change that would send a service away from its data", () => {
     expect((await errorOf(world.up())).message).toContain("could start on mg1 without volume rows");
   });
 
-  it("passes if the next node has a copy, unless that is stale", async () => {
+  it("passes if the next node has a copy, unless that has another last write", async () => {
     await using world = await open(
       [db, { on: "node2", service: "copier", volumes: ["rows"] }],
       {},
@@ -180,6 +180,8 @@ describe("a change that would send a service away from its data", () => {
     const write = (name, written) =>
       world.change((now) => withHost(now, name, { paths: { [volumePath("rows")]: { kiB: 1024, written } } }));
     write("node1", 1_800_000_000);
+    expect((await errorOf(apply(world, label))).code).toBe("guard.data");
+    write("node2", 1_800_000_060);
     expect((await errorOf(apply(world, label))).code).toBe("guard.data");
     write("node2", 1_800_000_000);
     expect(await errorOf(apply(world, label))).toBeUndefined();

@@ -26,6 +26,11 @@ export function describeCopies(copies: readonly Copy[]): string {
   return copies.map((copy) => describeCopy(copy, machineNameOf(copy.node))).join(", ");
 }
 
+/** Whether a service may start on `copy` in place of its `own` data. A twin that began empty may well be newer, so only the same last write counts. */
+export function isCurrentCopy(copy: Holding, own: Holding): boolean {
+  return copy.name === own.name && own.writtenMs !== undefined && copy.writtenMs === own.writtenMs;
+}
+
 /** The nodes to search for a service's data. In a large swarm, only those where it is remembered to have run. Pure. */
 export function nodesToSearch(fitting: readonly SwarmNode[], tasks: readonly TaskRecord[]): readonly SwarmNode[] {
   return fitting.length > maxQueriesAtOnce ? fitting.filter((node) => hasRunOn(node, tasks)) : fitting;

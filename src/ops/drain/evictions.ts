@@ -1,6 +1,7 @@
 import type { LiveCluster } from "../../core/context.ts";
 import { describeHolding, type Holding, keepsData, mayKeepData } from "../../core/data/holdings.ts";
 import { dataOn, type FoundData, maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
+import { isCurrentCopy } from "../../core/data/twins.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import type { Overrides } from "../../core/run/overrides.ts";
 import type { SwarmService } from "../../swarm/engine.ts";
@@ -22,7 +23,7 @@ interface Relabelling {
 
 /**
  * Refuses a change of labels or roles after which the swarm would evict a task from its data. It passes if every node that the task
- * could go to has files in a mount of the same name, and they are no older than the task's own, as after a copy by hand.
+ * could go to has a current copy.
  *
  * @throws BeltError `guard.data`
  */
@@ -68,11 +69,8 @@ export async function guardEvictions(
   throw refusal("guard.data", refusals, {
     after: [
       "To keep the data, bring it to that node first. For a named volume: belt volume move VOLUME NODE",
+      "For a folder: stop the service, and copy it with owners and times, as rsync -a does.",
       "To continue and accept the loss: --allow-data-loss",
     ],
   });
-}
-
-function isCurrentCopy(copy: Holding, own: Holding): boolean {
-  return copy.name === own.name && own.writtenMs !== undefined && (copy.writtenMs ?? 0) >= own.writtenMs;
 }

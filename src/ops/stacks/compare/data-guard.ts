@@ -1,7 +1,7 @@
 import { type Holding, isBelow, titleOf } from "../../../core/data/holdings.ts";
 import { isNotedOn } from "../../../core/data/homes.ts";
 import { guardLabelOf, isSourceOf, mountsOf, type SpecMount } from "../../../core/data/mounts.ts";
-import { type Copy, describeCopies } from "../../../core/data/twins.ts";
+import { type Copy, describeCopies, isCurrentCopy } from "../../../core/data/twins.ts";
 import { onMachines } from "../../../core/hosts/on-machines.ts";
 import type { SwarmNode } from "../../../swarm/engine.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
@@ -145,12 +145,8 @@ async function sentAway(
   const { copies } = await locate(disks, [home, ...mayRunOn], mounts);
   const { own = [], others = [] } = Object.groupBy(copies, ({ node }) => (node === home ? "own" : "others"));
   const message = `the constraints of ${name} move it away from ${own.length > 0 && others.length > 0 ? `${describeCopies(own)}, to ${describeCopies(others)}` : text}`;
-  // A twin that started empty may well be newer, so only the same time counts.
-  const isCopied = ({ name: source, writtenMs }: Copy): boolean =>
-    writtenMs !== undefined &&
-    mayRunOn.every((node) =>
-      others.some((one) => one.node === node && one.name === source && one.writtenMs === writtenMs),
-    );
+  const isCopied = (original: Copy): boolean =>
+    mayRunOn.every((node) => others.some((one) => one.node === node && isCurrentCopy(one, original)));
   if (own.length > 0 && others.length > 0 && own.every(isCopied))
     return warning("data.moved-away", name, message, `Nothing is deleted on ${machineNameOf(home)}.`);
   const move = mounts.every(({ kind }) => kind === "volume")
