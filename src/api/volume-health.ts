@@ -41,13 +41,14 @@ export async function volumeBackupFindings(
         hasData ? listServices(calls, {}, inner) : [],
       ]);
     });
-    const specs = new Map(listed.map(({ id, spec }) => [id, spec]));
+    const byId = new Map(listed.map((service) => [service.id, service]));
     const names = new Map(observed.nodes?.map((node) => [node.id, machineNameOf(node)]));
     const services = judged
       .filter(({ service }) => !service.isBackupOff)
       .map(({ service: { id, name }, running }) => {
         const machines = tasks.get(id)?.flatMap(({ isEnding, nodeId }) => (!isEnding && names.get(nodeId)) || []);
-        return { name, spec: specs.get(id) ?? {}, machines: [...new Set(machines)], running };
+        const { spec = {}, updatedMs } = byId.get(id) ?? {};
+        return { name, spec, updatedMs, machines: [...new Set(machines)], running };
       });
     const gaps = [...coverageFindings(context.spec, services, record), ...verificationFindings(context, record)];
     const { backedUpAt } = record;

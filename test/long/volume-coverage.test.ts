@@ -220,6 +220,12 @@ cut -d ' ' -f 1,2 /etc/ssh/ssh_host_ed25519_key.pub`);
   vi.stubEnv("BELT_SFTP_KEY", await run("cat /root/store"));
   await store(`to: "sftp://store@127.0.0.1/~/backups", hostKey: ${hostKey.trim()}`);
   expect(await pausing(() => run("touch /run/silent"))).toMatchObject(stalled);
+  await run(`rm /run/silent; cp -a ~store/backups /var/tmp/backups; mount -t tmpfs tmpfs ~store/backups
+cp -aT /var/tmp/backups ~store/backups; mount -o remount,size=$(($(du -sk ~store/backups | cut -f 1) + 64))k ~store/backups
+head -c 2M /dev/urandom >/srv/data/pg/late`);
+  expect(await must(rig, "volume backup", 1)).toContain("The SFTP server of backup.volumes.to is full");
+  await run("mount -o remount,size=1g ~store/backups");
+  await must(rig, "volume backup");
   await run("sed -i /^Subsystem/d /etc/ssh/sshd_config; systemctl reload ssh");
   expect(await must(rig, "volume backup", 1)).toMatch(/subsystem request failed.*offers no SFTP/s);
 });

@@ -24,6 +24,8 @@ import {
 export interface LiveService extends ServiceSpecs {
   /** The state of its last update, such as `updating` or `rollback_completed`; empty if none has begun. */
   readonly update: string;
+  /** When it was last written, by its manager's clock. */
+  readonly updatedMs?: number | undefined;
   /** Which run of a job is the current one. */
   readonly jobIteration: number;
   /** For a migration, the spec that the engine has. `spec` is then its owner's job. */
@@ -173,17 +175,19 @@ const serviceSchema = z
     Spec: raw,
     PreviousSpec: raw.nullish(),
     Endpoint: raw.nullish(),
+    UpdatedAt: text,
     UpdateStatus: z.object({ State: text }).nullish(),
     JobStatus: z.object({ JobIteration: z.object({ Index: z.number().nullish() }).nullish() }).nullish(),
   })
   .transform(
-    ({ ID, Version, Spec, PreviousSpec, Endpoint, UpdateStatus, JobStatus }): LiveService => ({
+    ({ ID, Version, Spec, PreviousSpec, Endpoint, UpdatedAt, UpdateStatus, JobStatus }): LiveService => ({
       id: ID,
       name: nameOf(Spec),
       version: Version.Index,
       spec: Spec,
       previous: PreviousSpec ?? undefined,
       endpoint: Endpoint ?? undefined,
+      updatedMs: Date.parse(UpdatedAt) || undefined,
       update: UpdateStatus?.State ?? "",
       jobIteration: JobStatus?.JobIteration?.Index ?? 0,
     }),

@@ -41,6 +41,14 @@ it("names the node whose twin of a volume has no backup", () => {
   ]);
 });
 
+it("names the data of a service without tasks, until a run of all backups has looked for it", () => {
+  const idle = { name: "db", spec: specOf({}, [volume]), machines: [], updatedMs: Date.parse("2027-01-02") };
+  const after = (backedUpAt, backups = []) => coverageFindings(cluster, [idle], { backups, backedUpAt });
+  expect(after("2027-01-01")).toMatchObject([{ message: "the volume pg of db has no backup yet" }]);
+  expect(after("2027-01-01", [{ volume: "pg", node: "n1" }])).toEqual([]);
+  expect(after("2027-01-03")).toEqual([]);
+});
+
 const warnings = (spec, of = cluster) =>
   idleBackupLabels(of, { name: "db", spec, mounts: mountsOf(spec), mayRunOn: [{}, {}] }).map(({ message }) => message);
 

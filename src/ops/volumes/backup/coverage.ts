@@ -18,6 +18,7 @@ export interface Placed {
   readonly machines: readonly string[];
   /** How many of its tasks run. */
   readonly running: number;
+  readonly updatedMs?: number | undefined;
 }
 
 /** Whether a service wants no backup, or is a throwaway of belt's. */
@@ -44,14 +45,15 @@ export function coverageFindings(
   services: readonly Placed[],
   {
     backups,
+    backedUpAt,
     leftOut = [],
     shrunk = [],
     damaged,
     store,
-  }: Pick<VolumeRecord, "backups" | "damaged" | "leftOut" | "shrunk" | "store">,
+  }: Pick<VolumeRecord, "backedUpAt" | "backups" | "damaged" | "leftOut" | "shrunk" | "store">,
 ): readonly Finding[] {
   const wanting = services.filter(({ spec }) => !isExempt(spec));
-  const ofSpecs = wanting.flatMap(({ name: service, spec, machines, running }) =>
+  const ofSpecs = wanting.flatMap(({ name: service, spec, machines, running, updatedMs = 0 }) =>
     dataOf(spec).flatMap((data): Finding | [] => {
       const { name, mount } = data;
       if (mount?.labels[dataLabel] === "disposable") return [];
@@ -62,13 +64,18 @@ export function coverageFindings(
       // A single task takes its backups along when it is moved or restored.
       const hasTwins = machines.length > 1 && mount !== undefined && hasOwnFiles(mount);
       const lacking = machines.filter((machine) => !own.some(({ node }) => !hasTwins || node === machine));
-      if (lacking.length === 0 || backups.length >= mostRecorded) return [];
-      const message = visibleLine(`${what} on ${compressNames(lacking)} has no backup yet`);
+      // Without a task, it may still have data, unless a run of all backups has looked since.
+      const isUnseen =
+        own.length === 0 && updatedMs > Date.parse(backedUpAt ?? "1970") && isCovered(cluster, spec, data, "");
+      if ((lacking.length === 0 && !isUnseen) || backups.length >= mostRecorded) return [];
+      const message = visibleLine(
+        `${what}${lacking.length > 0 ? ` on ${compressNames(lacking)}` : ""} has no backup yet`,
+      );
       return warning(
         "backup.volumes-pending",
         name,
         message,
-        data.isDumped && running === 0
+        data.isDumped && running === 0 && lacking.length > 0
           ? belt("ps", service).explained("A dump needs a running task. To see why there is none: ")
           : belt("volume backup"),
       );
