@@ -1,4 +1,4 @@
-import { type ClusterContext, requireFresh } from "../core/context.ts";
+import { type ClusterContext, emit, requireFresh } from "../core/context.ts";
 import type { Patience } from "../core/run/lock-wait.ts";
 import type { DataLossConsent } from "../core/run/overrides.ts";
 import { underLock, type Work } from "../core/run/under-lock.ts";
@@ -35,7 +35,7 @@ export interface Stacks {
   ): Promise<StackDiff>;
   /** Warnings of the anonymous volumes with files that `remove` would delete. Changes nothing. */
   losses(name: string, signal: AbortSignal): Promise<readonly string[]>;
-  /** Removes a stack with its networks, secrets, configs and revisions; named volumes stay. @throws BeltError `stack.failed` */
+  /** Removes a stack with its networks, secrets, configs and revisions; named volumes stay, and its `losses` are told in notes. @throws BeltError `stack.failed` */
   remove(name: string, options: Pick<StackOptions, "timeoutMs">, signal: AbortSignal): Promise<Outcome>;
 }
 
@@ -52,6 +52,8 @@ export function stacksOn(context: ClusterContext): Stacks {
       { command: `stack ${command}`, machines: [], signal, patience, isUnjudged: command === "rm" },
       work,
     );
+  const losses: Stacks["losses"] = (name, signal) =>
+    inspecting(async () => (await deploying()).lossesOfRemoval(context, name, signal));
   return {
     // The journal's copy of the cluster file has no logins.
     deploy: (stack, options, outer) =>
@@ -67,10 +69,11 @@ export function stacksOn(context: ClusterContext): Stacks {
       ),
     diffRollback: async (name, options, signal) =>
       (await import("../ops/stacks/rollback.ts")).diffRollback(context, { ...options, name }, signal),
-    losses: (name, signal) => inspecting(async () => (await deploying()).lossesOfRemoval(context, name, signal)),
+    losses,
     remove: (name, options, outer) =>
-      locked("rm", outer, async ({ signal }) =>
-        (await import("../ops/stacks/remove.ts")).removeStack(context, { ...options, name }, signal),
-      ),
+      locked("rm", outer, async ({ signal }) => {
+        for (const message of await losses(name, signal)) emit(context, { event: "note", message });
+        return (await import("../ops/stacks/remove.ts")).removeStack(context, { ...options, name }, signal);
+      }),
   };
 }

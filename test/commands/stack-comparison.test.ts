@@ -417,6 +417,34 @@ describe("the data guard", () => {
     expect(await world.with((one) => one.stacks.losses("shop", signal))).toEqual([removal]);
   });
 
+  it("names them for a service without mounts too, on each of its nodes", async () => {
+    const Name = "a".repeat(64);
+    const Labels = { "com.docker.swarm.service.name": "shop_db" };
+    for (const [name, kiB] of [
+      ["node1", 1024],
+      ["node2", 4096],
+    ])
+      changeMachine(name, {
+        containers: [
+          { Id: "db", State: "running", Labels, Mounts: [{ Type: "volume", Name, Destination: "/rows", RW: true }] },
+        ],
+        volumes: [{ Name, Driver: "local", Mountpoint: volumePath(Name) }],
+        paths: { [volumePath(Name)]: { kiB } },
+      });
+    const bare = (more = {}, rest = {}) => ({
+      db: app({ deploy: { replicas: 2, placement: { constraints: ["node.role==worker"] }, ...more }, ...rest }),
+    });
+    const [both, edit] = [/at \/rows .* on node\d, .* on node\d/, { environment: ["A=2"] }];
+    expect(await deploy(bare())).toMatch(both);
+    expect(await diff(bare({ replicas: 3 }))).toEqual([]);
+    expect(await diff(bare({}, edit))).toEqual([expect.stringMatching(both)]);
+    expect(await diff(bare({ labels: { "belt.data.disposable": "/rows" } }, edit))).toEqual([]);
+    expect((await diff(bare({ replicas: 0 }))).join()).toContain("scaled away loses its files");
+    expect((await diff(bare(on("node1")))).join()).toMatch(/loses [^,]* on node2 when/);
+    await world.with((one) => one.stacks.remove("shop", {}, signal));
+    expect(JSON.stringify(world.events)).toContain("removing shop_db deletes anonymous volume");
+  });
+
   it("warns before a failed service is started again, perhaps elsewhere", async () => {
     const once = { restart_policy: { condition: "none" } };
     await deploy({ db: db(undefined, on("node1", once)) }, volumes);

@@ -8,6 +8,9 @@ import { visibleLine } from "../../util/text/visible.ts";
 /** The label of the unmountable volume that has a moved volume's name on its former node; the value is the new node. */
 export const movedLabel = "belt.moved-to";
 
+/** The advice for files in an anonymous volume. */
+export const keepAnonymous = `To keep such data, copy it into a named volume, and mount that at exactly this path. If it is not needed, list the path in the label ${disposableLabel}.`;
+
 /** A volume or a bind mount of one machine. */
 export interface Holding {
   /** `anonymous`: a volume that belongs to one container, usually for a `VOLUME` of its image. */
@@ -61,7 +64,7 @@ export function holdingsOf(listed: Listed): readonly Holding[] {
   return [
     ...listed.volumes.map(
       (volume): Holding => ({
-        kind: /^[0-9a-f]{64}$/.test(volume.name) ? "anonymous" : "volume",
+        kind: isAnonymous(volume.name) ? "anonymous" : "volume",
         name: volume.name,
         ...locationOf(volume),
         label: volume.labels[dataLabel],
@@ -70,6 +73,11 @@ export function holdingsOf(listed: Listed): readonly Holding[] {
     ),
     ...[...ofBinds].map(([path, some]): Holding => ({ kind: "bind", name: path, path, fileSystem: "", users: some })),
   ];
+}
+
+/** Whether the engine has made up this name of a volume. */
+export function isAnonymous(volume: string): boolean {
+  return /^[0-9a-f]{64}$/.test(volume);
 }
 
 function usersOf({ containers, services, mayHaveRun }: Listed): readonly User[] {

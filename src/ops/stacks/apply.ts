@@ -37,7 +37,7 @@ import { inRounds, newClaims, refusedPort, sharedClaims } from "./claims.ts";
 import { type Comparing, compareStack } from "./compare/compare.ts";
 import { Disks } from "./compare/disks.ts";
 import { findingText, refuseFindings } from "./compare/finding.ts";
-import { hiddenMounts } from "./compare/image-volumes.ts";
+import { unkeptFiles } from "./compare/image-volumes.ts";
 import { isSameNetwork } from "./compare/networks.ts";
 import { type Awaited, concludeSettled, converge, isSettled } from "./converge.ts";
 import { differences, fieldChanges, isRunTime, replacesTasks } from "./differences.ts";
@@ -151,8 +151,8 @@ export async function applyStack(context: LiveCluster, request: Applying, signal
         throw error;
       }
       const read = () => readStack(managers, live.name, signal);
-      let [after, hidden] = await Promise.all([read(), newlyHidden(context, applying, signal)]);
-      for (const found of hidden) warn(findingText(found));
+      let [after, unkept] = await Promise.all([read(), newlyUnkept(context, applying, signal)]);
+      for (const found of unkept) warn(findingText(found));
       // An older belt, which knows no lease, may have deployed this stack meanwhile; it then decides what to remove.
       if (after.revisions[0]?.number !== number) return await mark({ state: "good" });
       await removeServices(context, applying, plan.removes, signal);
@@ -169,20 +169,20 @@ export async function applyStack(context: LiveCluster, request: Applying, signal
   return conclude(context, results, [], `belt ps ${live.name}`);
 }
 
-/** Checks the mounts of the services that have got a new image or new mounts, now that their tasks run. */
-async function newlyHidden(
+/** Checks the running tasks of new services, and of those whose mounts may no longer be where their image writes. */
+async function newlyUnkept(
   context: LiveCluster,
   { plan: { live, writes }, managers }: Applying,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
   const specs = writes.flatMap(({ spec, changed }) => {
-    const isNew = !live.services.has(nameOf(spec)) || changed.some(({ path }) => /\.(?:Image|Mounts)\b/.test(path));
-    return isNew && mountsOf(spec).some(isKept) ? [spec] : [];
+    const mayMiss = mountsOf(spec).some(isKept) && changed.some(({ path }) => /\.(?:Image|Mounts)\b/.test(path));
+    return mayMiss || !live.services.has(nameOf(spec)) ? [spec] : [];
   });
   if (specs.length === 0) return [];
   const [now, disks] = [await sampler(context, managers, live.name)(signal), new Disks(context, managers, signal)];
   const nodesOf = (spec: RawObject) => nodesRunning(now, managers.observed.nodes, nameOf(spec));
-  return (await forAll(specs, (spec) => hiddenMounts(disks, spec, nodesOf(spec)))).flat();
+  return (await forAll(specs, (spec) => unkeptFiles(disks, spec, nodesOf(spec)))).flat();
 }
 
 /** Runs the migrations that are due, each after the services that it needs, and changes no other service. */

@@ -36,7 +36,7 @@ export async function lossesOfRemoval(
 ): Promise<readonly string[]> {
   const { live, disks, nodesOf } = await findStack(context, { name }, signal);
   const found = await forAll([...live.services.values()], (one) => lostWithService(disks, one.spec, nodesOf(one.name)));
-  return found.flat().map(findingText);
+  return [...found.flat(), ...disks.unknown()].map(findingText);
 }
 
 /** Whether services may leave their data behind. */

@@ -15,6 +15,7 @@ import { BeltError } from "../../util/errors.ts";
 import { belt } from "../../util/finding.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { noSuchName } from "../tasks/select.ts";
+import { lostByStopping } from "./anonymous.ts";
 import { ServiceGroup, usualStartMs, whyMisfit, whyUnstoppable } from "./services.ts";
 import { companionsOf, hostOf, type Mounter, mountsAmong, type Survey, servicesOn, survey } from "./survey.ts";
 import { roleOf, type VolumeHost } from "./volume-host.ts";
@@ -75,6 +76,8 @@ export async function pinService(context: LiveCluster, wish: ServicePin, signal:
         lacking.kind === "volume" ? `To take the data along: ${belt("volume move", lacking.source, to.name)}\n` : "";
       refuse(`it has no data in the ${lacking.title}`, `${move}To start without that data: --allow-data-loss`);
     }
+    for (const { message, fix } of from && !wish.allowDataLoss ? await lostByStopping(from, services, signal) : [])
+      refuse(message, `${fix}\nTo start without those files: --allow-data-loss`);
     const note = (message: string): void => emit(context, { event: "note", message });
     for (const one of there) note(`${service.name} gets ${describeCopy(one, to.name)}`);
     for (const one of here.filter(({ isEmpty }) => !isEmpty))

@@ -305,7 +305,9 @@ export const stackRm: CliCommand = {
         context,
         `remove the stack ${name} of cluster ${cluster}, with ${count(services.length, "service")}, and its networks, secrets and configs`,
       );
-      for (const loss of await stacks.losses(name, context.signal)) say(context, loss);
+      // The removal names them too, but that is too late for an answer.
+      if (!context.globals.yes && !context.globals.dryRun)
+        for (const loss of await stacks.losses(name, context.signal)) say(context, loss);
       const text = `Remove the stack ${name} of cluster ${cluster}, with ${count(services.length, "service")} and its secrets? There is no rollback.`;
       if (!(await confirm(context, { text, what: `removing the stack ${name}` }))) return exitCodes.declined;
       return {

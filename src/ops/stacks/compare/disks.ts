@@ -3,8 +3,9 @@ import { answerDeadlineMs, type LiveCluster, reach } from "../../../core/context
 import type { Holding } from "../../../core/data/holdings.ts";
 import { dataOn, inspectFiles, maxQueriesAtOnce } from "../../../core/data/local-volumes.ts";
 import type { OpenSwarm } from "../../../core/observe/open-swarm.ts";
+import type { Session } from "../../../core/sessions.ts";
 import type { Machine } from "../../../providers/provider.ts";
-import type { EngineVolume, SwarmNode, SwarmService } from "../../../swarm/engine.ts";
+import type { EngineContainer, EngineVolume, SwarmNode, SwarmService } from "../../../swarm/engine.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { Semaphore } from "../../../util/async/concurrency.ts";
 import { withDeadline } from "../../../util/async/deadline.ts";
@@ -19,6 +20,7 @@ export class Disks {
   readonly #signal: AbortSignal;
   readonly #slots = new Semaphore(maxQueriesAtOnce);
   readonly #volumes = new Map<SwarmNode, Promise<readonly EngineVolume[] | undefined>>();
+  readonly #containers = new Map<SwarmNode, Promise<readonly EngineContainer[] | undefined>>();
   /** Why each of them could not be asked. */
   readonly #silent = new Map<SwarmNode, string>();
   #services: Promise<readonly SwarmService[]> | undefined;
@@ -33,14 +35,24 @@ export class Disks {
   volumes(node: SwarmNode): Promise<readonly EngineVolume[] | undefined> {
     const listing =
       this.#volumes.get(node) ??
-      this.#ask(node, (machine) => {
-        const deadline = { ms: answerDeadlineMs, what: `${machine.name} did not answer` };
-        return withDeadline(deadline, this.#context.deps.clock, this.#signal, async (inner) =>
-          (await reach(this.#context, machine, inner)).engine.storage.volumes(inner),
-        );
-      });
+      this.#ask(node, (machine) => this.#onEngine(machine, ({ engine }, signal) => engine.storage.volumes(signal)));
     this.#volumes.set(node, listing);
     return listing;
+  }
+
+  /** A service's running containers on one of these nodes: if possible, on one that is connected already. */
+  async someTasks(nodes: readonly SwarmNode[], service: string): Promise<readonly EngineContainer[]> {
+    const cost = (node: SwarmNode): number =>
+      Number(machineNameOf(node) !== this.#managers.name && !this.#containers.has(node));
+    const [node] = nodes.filter(({ status }) => status !== "down").sort((a, b) => cost(a) - cost(b));
+    if (!node) return [];
+    const listing =
+      this.#containers.get(node) ??
+      this.#ask(node, (machine) => this.#onEngine(machine, ({ engine }, signal) => engine.storage.containers(signal)));
+    this.#containers.set(node, listing);
+    return ((await listing) ?? []).filter(
+      ({ isRunning, labels }) => isRunning && labels["com.docker.swarm.service.name"] === service,
+    );
   }
 
   /** Those of the paths that a node does not have. */
@@ -59,23 +71,21 @@ export class Disks {
   }
 
   /** A service's running container on a node, and the paths that it has added to its image. */
-  added(
+  async added(
     node: SwarmNode,
     service: string,
   ): Promise<{ readonly container: string; readonly paths: readonly string[] } | undefined> {
     const changes = z.array(z.object({ Path: z.string(), Kind: z.number() })).nullable();
-    return this.#ask(node, (machine) => {
-      const deadline = { ms: answerDeadlineMs, what: `${machine.name} did not answer` };
-      return withDeadline(deadline, this.#context.deps.clock, this.#signal, async (inner) => {
-        const { engine, calls } = await reach(this.#context, machine, inner);
-        const own = (await engine.storage.containers(inner)).find(
-          ({ isRunning, labels }) => isRunning && labels["com.docker.swarm.service.name"] === service,
-        );
-        if (!own) return undefined;
-        const all = (await calls.get(`/containers/${own.name}/changes`, changes, inner)) ?? [];
-        return { container: own.name, paths: all.flatMap(({ Path, Kind }) => (Kind === 1 ? Path : [])) };
-      }).catch(() => void this.#signal.throwIfAborted()); // a large container must not end the other questions
-    });
+    const [own] = await this.someTasks([node], service);
+    if (!own) return undefined;
+    return await this.#ask(
+      node,
+      (machine) =>
+        this.#onEngine(machine, async ({ calls }, signal) => {
+          const all = (await calls.get(`/containers/${own.name}/changes`, changes, signal)) ?? [];
+          return { container: own.name, paths: all.flatMap(({ Path, Kind }) => (Kind === 1 ? Path : [])) };
+        }).catch(() => void this.#signal.throwIfAborted()), // a large container must not end the other questions
+    );
   }
 
   /** Whether a question to a node has gone unanswered. */
@@ -104,8 +114,15 @@ export class Disks {
     const nodes = [...this.#silent.keys()];
     if (nodes.length === 0) return [];
     const why = [...new Set(this.#silent.values())].slice(0, 3).join("; ");
-    const found = `the volumes and paths on ${nodeNames(nodes)} could not be read, so they were not checked against the Compose files (${why})`;
+    const found = `the volumes and paths on ${nodeNames(nodes)} could not be read, so they were not checked (${why})`;
     return [unknown("data.unknown", nodeNames(nodes), found, belt("status").explained("To see what is wrong: "))];
+  }
+
+  #onEngine<T>(machine: Machine, question: (session: Session, signal: AbortSignal) => Promise<T>): Promise<T> {
+    const deadline = { ms: answerDeadlineMs, what: `${machine.name} did not answer` };
+    return withDeadline(deadline, this.#context.deps.clock, this.#signal, async (inner) =>
+      question(await reach(this.#context, machine, inner), inner),
+    );
   }
 
   async #ask<T>(node: SwarmNode, question: (machine: Machine) => Promise<T>): Promise<T | undefined> {

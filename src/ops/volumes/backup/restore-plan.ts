@@ -7,9 +7,10 @@ import { fitsOn } from "../../../swarm/stacks/spec.ts";
 import { haltOf, resumedSpec } from "../../../swarm/tasks/data-spec.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
-import { belt } from "../../../util/finding.ts";
+import { belt, findingLine } from "../../../util/finding.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
+import { lostByStopping } from "../anonymous.ts";
 import { whyMisfit, whyUnstoppable } from "../services.ts";
 import { hostOf, type Mounter, mountsAmong, refuseMoving, type Survey, servicesOn } from "../survey.ts";
 import { serviceIdOf, type VolumeHost } from "../volume-host.ts";
@@ -151,6 +152,10 @@ export async function planDeliveries(
         `if the dump of ${backup.service} has passwords, they replace those of ${loader.name}, whose secrets must then match them`,
       );
   }
+  for (const { host, services } of deliveries.filter(
+    ({ items }) => !items.some(({ name }) => isLoneDump({ volume: name })),
+  ))
+    for (const loss of await lostByStopping(host, services, signal)) note(findingLine(loss));
   // An application may not come up before its database has.
   const rank = ({ items }: Delivery): number => Number(!items.some(({ backup }) => /dump|stop/.test(backup.method)));
   return { deliveries: deliveries.sort((a, b) => rank(a) - rank(b)), refused };

@@ -20,7 +20,9 @@ import { fitsOn } from "../../../swarm/stacks/spec.ts";
 import { refuseHalted } from "../../../swarm/tasks/data-spec.ts";
 import { forAll } from "../../../util/async/concurrency.ts";
 import { BeltError } from "../../../util/errors.ts";
+import type { Finding } from "../../../util/finding.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
+import { lostByStopping } from "../anonymous.ts";
 import { backupCommand, type LeftOut } from "../record.ts";
 import { whyUnstoppable } from "../services.ts";
 import { type Mounter, mountsAmong, noSuchVolume, refuseMoving, type Survey } from "../survey.ts";
@@ -35,6 +37,8 @@ export type Source = Pick<VolumeBackup, "aliases" | "hostPath" | "service" | "ta
 export interface Unit {
   readonly host: VolumeHost;
   readonly sources: readonly Source[];
+  /** What the machine's services would lose if the backup stopped them. */
+  readonly losses: readonly Finding[];
 }
 
 /** What a run takes, and what it does not. */
@@ -155,6 +159,8 @@ async function selectOn(selecting: Selecting, signal: AbortSignal): Promise<Sele
     if (isHere && owner.desired > 0 && (isWanted(one) || names.includes(source.volume)))
       sources.push({ ...source, aliases: one.name === source.volume ? undefined : [one.name] });
   }
+  const mayStop = sources.length > 0 && near.some(({ spec }) => guardLabelOf(spec, backupLabels.method) === "stop");
+  const losses = mayStop ? await lostByStopping(host, near, signal) : [];
   const units: Unit[] = [];
   const users = new Map(sources.map((source) => [source, near.filter((one) => uses(one, source))]));
   for (const source of sources) {
@@ -162,7 +168,7 @@ async function selectOn(selecting: Selecting, signal: AbortSignal): Promise<Sele
     const together = new Set([source]);
     for (const one of together)
       for (const [other, some] of users) if (some.some((user) => users.get(one)?.includes(user))) together.add(other);
-    units.push({ host, sources: [...together] });
+    units.push({ host, sources: [...together], losses });
   }
   return { units, leftOut };
 }
@@ -249,7 +255,7 @@ function taskOf(host: VolumeHost, { service }: Mounter): EngineContainer | undef
 /** The method for each source of a unit, and the services to stop. Pure. @throws BeltError `usage.invalid` for labels that cannot work. */
 export function methodsOf(
   seen: Survey,
-  { host, sources }: Unit,
+  { host, sources, losses }: Unit,
 ): { readonly methods: readonly Method[]; readonly stops: readonly Mounter[] } {
   refuseMoving(
     seen,
@@ -289,6 +295,8 @@ export function methodsOf(
       ];
       if (why)
         throw invalid(`cannot stop what writes ${volume}: ${why}`, `Use the label ${backupLabels.dump} instead.`);
+      const loss = losses.find(({ subject }) => active.some(({ name }) => name === subject));
+      if (loss) throw invalid(`cannot stop what writes ${volume}: ${loss.message}`, `${loss.fix}`);
       for (const service of active) stops.add(service);
       return { ...source, method: "stop" };
     }
