@@ -49,7 +49,8 @@ it("stops no service for a backup that would lose such files, until they are dis
   const [volumes, labels] = [["conf:/conf"], { "belt.backup": "stop" }];
   await deploy({ volumes, labels });
   const before = await task();
-  expect(await must(rig, "volume backup", 1)).toMatch(/cannot stop what writes shop_conf.*belt\.data\.disposable/s);
+  for (const command of ["volume backup --dry-run", "volume backup"])
+    expect(await must(rig, command, 4)).toMatch(/cannot stop what writes shop_conf.*belt\.data\.disposable/s);
   expect(await task()).toBe(before);
   await deploy({ volumes, labels: { ...labels, "belt.data.disposable": "/data" } });
   expect(await must(rig, "volume backup")).not.toMatch(anonymous);

@@ -296,7 +296,10 @@ export function methodsOf(
       if (why)
         throw invalid(`cannot stop what writes ${volume}: ${why}`, `Use the label ${backupLabels.dump} instead.`);
       const loss = losses.find(({ subject }) => active.some(({ name }) => name === subject));
-      if (loss) throw invalid(`cannot stop what writes ${volume}: ${loss.message}`, `${loss.fix}`);
+      if (loss)
+        throw new BeltError("guard.data", `cannot stop what writes ${volume}: ${loss.message}`, {
+          hint: `${loss.fix}`,
+        });
       for (const service of active) stops.add(service);
       return { ...source, method: "stop" };
     }
