@@ -42,21 +42,22 @@ it("test/long/docs.test.ts runs every other guide that has shell blocks", () => 
   expect(run.toSorted()).toEqual(withBlocks.toSorted());
 });
 
-it("docs/upgrading.md names every deprecated member of the library", () => {
+it("docs/reference/compatibility.md names every deprecated member of the library", () => {
   const source = globSync("src/compat/*.ts", { cwd: root }).map(textOf).join("\n");
   const names = [...source.matchAll(/@deprecated[\s\S]*?\*\/\s+(?:readonly |export interface )?(\w*)/g)].flatMap(
     ([, name]) => name || [],
   );
-  const listed = (textOf("docs/upgrading.md").match(/^\| `[^|]+/gm) ?? []).join().match(/(?<=`)\w+/g) ?? [];
+  const listed =
+    (textOf("docs/reference/compatibility.md").match(/^\| `[^|]+/gm) ?? []).join().match(/(?<=`)\w+/g) ?? [];
   expect(names.length).toBeGreaterThan(30);
   expect(names.filter((name) => !listed.includes(name))).toEqual([]);
 });
 
 it.each(Object.entries(contradictions))(
-  "docs/upgrading.md tells users of %s each result that was overruled",
+  "docs/reference/compatibility.md tells users of %s each result that was overruled",
   (release, reasons) => {
     const title = { "2787315c": "0.2.0", "9cd58e40": "0.3.0" }[release] ?? `\`${release}\``;
-    const section = textOf("docs/upgrading.md")
+    const section = textOf("docs/reference/compatibility.md")
       .split("\n## ")
       .find((one) => one.startsWith(`Coming from ${title}`));
     const rows = section?.match(/(?<=^\| ).+?(?= +\|)/gm) ?? [];
@@ -64,17 +65,32 @@ it.each(Object.entries(contradictions))(
   },
 );
 
-it("the README links to every guide and reference", () => {
-  const forDevelopers = ["docs/design.md", "docs/invariants.md"];
-  const all = [...guides, ...globSync("docs/reference/*.md", { cwd: root })];
-  const readme = textOf("README.md");
-  expect(all.filter((page) => !forDevelopers.includes(page) && !readme.includes(`](${page})`))).toEqual([]);
+it("the table of contents links to every guide and reference", () => {
+  const all = [...guides, ...globSync("docs/reference/*.md", { cwd: root })].map((page) => path.relative("docs", page));
+  expect(all.filter((page) => !textOf("docs/README.md").includes(`](${page})`))).toEqual(["README.md"]);
 });
 
-it("the README's figures are those of docs/performance.md", () => {
+it("the manual has at most 40 pages and 40,000 words", () => {
+  const manual = pages.filter((page) => /^docs\/(?!reference\/|contributing\/)/.test(page));
+  expect(manual.length).toBeLessThanOrEqual(40);
+  expect(manual.map(textOf).join("\n").match(/\S+/g)?.length).toBeLessThanOrEqual(40_000);
+});
+
+it("the README opens with a file, commands and output of the tutorial, which a test runs", () => {
+  const [, file, session = ""] = /^```yaml\n([^`]+)```\n\n```text\n([^`]+)```/m.exec(textOf("README.md")) ?? [];
+  const tutorial = textOf("docs/tutorial.md");
+  expect(tutorial).toContain(`<<'END'\n${file}END`);
+  for (const step of session.split(/^\$ /m).slice(1)) {
+    const [command = "", ...output] = step.trim().split("\n");
+    const block = blocksOf(tutorial).find(({ commands }) => commands.includes(command));
+    expect(block?.shown).toEqual(expect.arrayContaining(output));
+  }
+});
+
+it("the README's figures are those of docs/contributing/performance.md", () => {
   const figures = textOf("README.md").match(/\| [\d.]+ s /g) ?? [];
   expect(figures).toHaveLength(3);
-  expect(figures.filter((figure) => !textOf("docs/performance.md").includes(figure))).toEqual([]);
+  expect(figures.filter((figure) => !textOf("docs/contributing/performance.md").includes(figure))).toEqual([]);
 });
 
 it.each([
@@ -126,13 +142,15 @@ it("the tutorial's file for a cloud differs from its first one only in the three
   expect(cloud.filter((line) => !isMarked(line))).toEqual(laptop.filter((line) => line !== "provider: docker"));
 });
 
-it("docs/plan.md and the help of plan explain every class of finding that a plan has", () => {
+it("docs/reference/checks.md and the help of plan explain every class of finding that a plan has", () => {
   const [, union = ""] =
     /interface FindingReport .*\{\n {2}readonly kind:([^;]*);/.exec(textOf("src/util/finding.ts")) ?? [];
   const kinds = [...union.matchAll(/"(\w+)"/g)].map(([, kind = ""]) => kind);
   const ofChecks = ["ok", "unknown"];
   expect(kinds.length).toBeGreaterThan(10);
-  const classes = [...textOf("docs/plan.md").matchAll(/^\| ([A-Z]+) /gm)].map(([, name = ""]) => name.toLowerCase());
+  const classes = [...textOf("docs/reference/checks.md").matchAll(/^\| ([A-Z]+) /gm)].map(([, name = ""]) =>
+    name.toLowerCase(),
+  );
   const told = kinds.filter((kind) => !ofChecks.includes(kind));
   expect(classes.toSorted()).toEqual(told.toSorted());
   expect(told.filter((kind) => !plan.details?.includes(kind.toUpperCase()))).toEqual([]);
@@ -140,6 +158,7 @@ it("docs/plan.md and the help of plan explain every class of finding that a plan
 
 it("README is short", () => {
   expect(textOf("README.md").split("\n").length).toBeLessThanOrEqual(150);
+  expect(textOf("README.md").match(/\]\(/g)?.length).toBeLessThanOrEqual(35);
 });
 
 it.each(pages)("%s: no table is without rows", (page) => {
@@ -150,13 +169,8 @@ it.each(pages)("%s: no table is without rows", (page) => {
   expect([...empty, ...heads]).toEqual([]);
 });
 
-describe("the links and files that pages name", () => {
-  it.each(pages)("%s: links lead to files that are there", (page) => {
-    const links = [...textOf(page).matchAll(/\]\((?!https?:|#)([^)#\s]+)/g)].map(([, link = ""]) => link);
-    expect(links.filter((link) => !existsSync(path.join(root, path.dirname(page), link)))).toEqual([]);
-  });
-
-  it.each(["ARCHITECTURE.md", "docs/design.md", ...globSync("docs/decisions/*.md", { cwd: root })])(
+describe("the files that pages name", () => {
+  it.each(["ARCHITECTURE.md", "docs/contributing/design.md", "docs/contributing/decisions.md"])(
     "%s: the sources that it names are there",
     (page) => {
       const named = [...textOf(page).matchAll(/(?<![\w/.-])((?:[a-z-]+\/)*[a-z-]+\.ts)\b/g)].map(
@@ -168,16 +182,19 @@ describe("the links and files that pages name", () => {
     },
   );
 
-  it.each(["docs/invariants.md", "docs/security-model.md"])("%s: each promise names tests that are there", (page) => {
-    const rows = textOf(page)
-      .split("\n")
-      .filter((line) => /^\| (?!---)/.test(line))
-      .slice(1);
-    const tests = rows.map((row) =>
-      [...(row.split("|").at(-2) ?? "").matchAll(/`([\w/*-]+)`/g)].map(([, name]) => name),
-    );
-    expect(rows.length).toBeGreaterThan(10);
-    expect(rows.filter((_, index) => tests[index]?.length === 0)).toEqual([]);
-    expect(tests.flat().filter((name) => globSync(`test/${name}.test.ts`, { cwd: root }).length === 0)).toEqual([]);
-  });
+  it.each(["docs/contributing/invariants.md", "docs/reference/security-model.md"])(
+    "%s: each promise names tests that are there",
+    (page) => {
+      const rows = textOf(page)
+        .split("\n")
+        .filter((line) => /^\| (?!---)/.test(line))
+        .slice(1);
+      const tests = rows.map((row) =>
+        [...(row.split("|").at(-2) ?? "").matchAll(/`([\w/*-]+)`/g)].map(([, name]) => name),
+      );
+      expect(rows.length).toBeGreaterThan(10);
+      expect(rows.filter((_, index) => tests[index]?.length === 0)).toEqual([]);
+      expect(tests.flat().filter((name) => globSync(`test/${name}.test.ts`, { cwd: root }).length === 0)).toEqual([]);
+    },
+  );
 });

@@ -59,7 +59,7 @@ ${table(
 ## JSON
 
 Commands that show something print one JSON document with \`--json\`; the samples below have one item in each list. Commands that
-change something print JSON lines: [the events](../scripting.md#events). If a command fails, the document is
+change something print JSON lines: [the events](events.md). If a command fails, the document is
 \`{"version": 1, "error": {"code": …, "message": …, "hint": …}}\`, or the last line has this \`error\`.`;
 
 function section({ name, summary, verb }: Described, sample: unknown): string {

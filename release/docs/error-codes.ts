@@ -7,10 +7,10 @@ import { code, table } from "./markdown.ts";
 
 const root = path.resolve(import.meta.dirname, "../..");
 
-/** The troubleshooting page as it is, with everything from its first table of codes on generated. */
-export function troubleshootingPage(): string {
-  const page = readFileSync(path.join(root, "docs/troubleshooting.md"), "utf8");
-  const [written = ""] = page.split(/^### Codes: /m);
+/** The page of error codes as it is, with everything from its first table of codes on generated. */
+export function errorCodesPage(): string {
+  const page = readFileSync(path.join(root, "docs/reference/errors.md"), "utf8");
+  const [written = ""] = page.split(/^## Codes: /m);
   const groups = Map.groupBy(errorCodes, ({ code: name }) => (name.includes(".") ? name.split(".")[0] : "other"));
   const sections = [...groups].map(([group, codes]) => {
     const rows = codes.map(({ code: name, meaning, fix }) => [
@@ -19,7 +19,7 @@ export function troubleshootingPage(): string {
       meaning,
       fix,
     ]);
-    return `### Codes: ${group}\n\n${table(["code", "exit", "meaning", "what to do"], rows)}`;
+    return `## Codes: ${group}\n\n${table(["code", "exit", "meaning", "what to do"], rows)}`;
   });
   return `${[written.trimEnd(), ...sections].join("\n\n")}\n`;
 }

@@ -8,7 +8,7 @@ const root = path.resolve(import.meta.dirname, "../..");
 const intro = `# Library reference
 
 Everything that the package exports, written from its sources by \`npm run docs\`. For an introduction, see
-[Scripts and programs](../scripting.md); for deprecated names, [Upgrading belt](../upgrading.md).`;
+[Pipelines and scripts](../pipelines.md#the-library); for deprecated names, [Compatibility](compatibility.md#deprecated-names).`;
 
 /** The named unions to which a release may add members. The tests of the promises fail if another one grows. */
 export const growingUnions: readonly string[] = [
@@ -133,7 +133,7 @@ export function libraryPage(): string {
     return [
       `### ${name}`,
       ...(name === "ErrorCode"
-        ? ["A union of strings: see [error codes](../troubleshooting.md#error-codes)."]
+        ? ["A union of strings: see [error codes](errors.md)."]
         : [prose(declaration.source.docBefore(declaration.start)), `\`\`\`ts\n${signatureOf(declaration)}\n\`\`\``]),
       mentioned.length === 0 ? "" : `See ${mentioned.join(", ")}.`,
     ]

@@ -1,6 +1,6 @@
 import { clusterFilePage } from "./cluster-file.ts";
 import { commandsPage } from "./commands.ts";
-import { troubleshootingPage } from "./error-codes.ts";
+import { errorCodesPage } from "./error-codes.ts";
 import { libraryPage } from "./library.ts";
 
 /** The generated pages, by their paths from the root of the repository. */
@@ -9,6 +9,6 @@ export async function referencePages(): Promise<ReadonlyMap<string, string>> {
     ["docs/reference/commands.md", await commandsPage()],
     ["docs/reference/cluster-file.md", await clusterFilePage()],
     ["docs/reference/library.md", libraryPage()],
-    ["docs/troubleshooting.md", troubleshootingPage()],
+    ["docs/reference/errors.md", errorCodesPage()],
   ]);
 }

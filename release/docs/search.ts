@@ -46,6 +46,6 @@ export function searchScripts(
 
 /** The factor of a page's scores: the manual ranks above the library's many short entries and the pages for contributors. */
 function weightOf(file: string): number {
-  const isForDevelopers = /^docs\/(?:decisions\/|design\.md|invariants\.md|reference\/library\.md)/.test(file);
+  const isForDevelopers = /^docs\/(?:contributing\/|reference\/library\.md)/.test(file);
   return file === "README.md" || (file.startsWith("docs/") && !isForDevelopers) ? 1 : 0.3;
 }

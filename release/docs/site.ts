@@ -30,21 +30,20 @@ export function siteFiles(): ReadonlyMap<string, string | Buffer> {
     pages.set(file, page);
     waiting.push(...page.targets.map(fileAt));
   }
-  const menu = menuOf(readFileSync(path.join(root, "README.md"), "utf8"));
+  const menu = menuOf(readFileSync(path.join(root, "docs/README.md"), "utf8"));
   for (const [file, page] of pages) files.set(addressOf(file), frame(page, addressOf(file), menu));
   files.set("search.html", frame(searchPage, "search.html", menu));
   for (const [file, content] of searchScripts(pages, addressOf)) files.set(file, content);
   return files;
 }
 
-/** The menu: the rows of the table under the start page's heading "Documentation". */
-function menuOf(readme: string): readonly MenuGroup[] {
-  const [, table = ""] = readme.split("\n## Documentation\n");
-  return [...table.matchAll(/^\| (.+?) +\| (\[.+)\|$/gm)].map(([, title = "", links = ""]) => ({
+/** The menu: the rows of the table of contents of the manual. */
+function menuOf(contents: string): readonly MenuGroup[] {
+  return [...contents.matchAll(/^\| (.+?) +\| (\[.+)\|$/gm)].map(([, title = "", links = ""]) => ({
     title,
     entries: [...links.matchAll(/\[(.+?)\]\((.+?)\)/g)].map(([, name = "", file = ""]) => ({
       title: name,
-      address: addressOf(file),
+      address: addressOf(path.posix.join("docs", file)),
     })),
   }));
 }

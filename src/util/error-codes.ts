@@ -301,7 +301,8 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
     fix: "Leave out `-i` and `-t`, or run the command in a running task with `belt exec NAME`.",
   },
   "task.failed": {
-    meaning: "The task of `belt run` did not start, or its node was lost.",
+    meaning:
+      "The task of `belt run` did not start or lost its node, the throwaway task for a volume backup did not start, or a forwarded port takes no connections.",
     fix: "Correct what the message names, then run the command again.",
   },
   "change.harmful": {
@@ -375,7 +376,7 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
   },
 };
 
-/** Every error code, as `belt explain` and docs/troubleshooting.md show it. */
+/** Every error code, as `belt explain` and docs/reference/errors.md show it. */
 export const errorCodes: readonly CodeExplanation[] = (Object.keys(explanations) as ErrorCode[]).map((code) => ({
   code,
   ...explanations[code],

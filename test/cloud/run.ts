@@ -1,4 +1,4 @@
-/** `npm run test:cloud`: the life of a small cluster on a real account. See docs/cloud-test.md. */
+/** `npm run test:cloud`: the life of a small cluster on a real account. See docs/contributing/cloud-test.md. */
 import { randomBytes } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";

@@ -13,9 +13,9 @@ const onlyPlanned = { "belt up": "belt up --dry-run" };
 
 const up = ["belt up --yes"];
 
-/** The commands with which docs/docker.md starts the service `web`. */
+/** The commands with which docs/tasks.md starts the service `web`. */
 const runService =
-  blocksOf(readFileSync(path.join(import.meta.dirname, "../../docs/docker.md"), "utf8")).at(-1)?.commands ?? [];
+  blocksOf(readFileSync(path.join(import.meta.dirname, "../../docs/tasks.md"), "utf8")).at(0)?.commands ?? [];
 
 const pages: readonly Page[] = [
   {
@@ -38,18 +38,14 @@ const pages: readonly Page[] = [
   { file: "docs/providers/hetzner.md", instead: onlyPlanned },
   { file: "docs/providers/openstack.md", instead: onlyPlanned },
   { file: "docs/plugins.md" },
-  { file: "docs/cluster-files.md" },
-  { file: "docs/docker.md", before: up },
-  { file: "docs/push.md", before: up },
-  { file: "docs/ssh.md", before: up },
-  { file: "docs/tasks.md", before: [...up, ...runService] },
+  { file: "docs/cluster-files.md", before: up },
+  { file: "docs/images.md", before: up },
   {
-    file: "docs/forward.md",
+    file: "docs/tasks.md",
     before: [
-      "echo '{ version: 1, name: shop, provider: local, groups: { all: { role: manager, machines: node1 } } }' >cluster.yml",
       ...up,
-      "tar -C / -c bin/busybox | belt docker import - localhost:1/box",
-      "belt docker service create -q --name shop_db --no-resolve-image localhost:1/box /bin/busybox httpd -f -p 5432",
+      "tar -C / -c bin/busybox | belt --host node1 docker import - localhost:1/box",
+      "belt docker service create -q --name shop_db --constraint node.hostname==node1 --no-resolve-image localhost:1/box /bin/busybox httpd -f -p 5432",
     ],
     instead: {
       // The command runs until Ctrl-C, or until its service is removed.
@@ -58,14 +54,10 @@ const pages: readonly Page[] = [
     },
   },
   { file: "docs/health.md", before: up },
-  { file: "docs/plan.md", before: up },
-  { file: "docs/nodes.md", before: up },
-  { file: "docs/moving-tasks.md", before: [...up, ...runService] },
-  { file: "docs/power.md", before: up },
+  { file: "docs/maintenance.md", before: [...up, ...runService] },
   { file: "docs/rollouts.md", before: up },
   { file: "docs/scaling.md", before: up },
-  { file: "docs/logs.md", before: up },
-  { file: "docs/state.md", before: up },
+  { file: "docs/troubleshooting.md", before: up },
   { file: "docs/operators.md", before: up },
   { file: "docs/rotation.md", before: up },
   {
@@ -77,9 +69,7 @@ const pages: readonly Page[] = [
         "mkdir -p ci/.belt && belt cluster config >ci/cluster.yml && cp ci.age ci && cd ci && BELT_PASSPHRASE='correct horse battery staple' belt import ci.age",
     },
   },
-  { file: "docs/scripting.md" },
-  { file: "docs/large-swarms.md" },
-  { file: "docs/registries.md" },
+  { file: "docs/host-settings.md" },
   { file: "docs/migration.md" },
 ];
 

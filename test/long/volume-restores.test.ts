@@ -6,7 +6,7 @@ import { folderOf, leftovers, must, on, patiently, postgres, pushPostgres, start
 import { databaseImages } from "../support/database-images.ts";
 import { openRig, type Rig } from "../support/rig.ts";
 
-const manual = readFileSync(path.resolve(import.meta.dirname, "../../docs/volume-restores.md"), "utf8");
+const manual = readFileSync(path.resolve(import.meta.dirname, "../../docs/volume-backups.md"), "utf8");
 const labelsFor = (server: string) => parse(manual.split(`### ${server}`)[1].split(/```(?:yaml)?/)[1]).deploy.labels;
 const data = "/var/lib/postgresql/data";
 let rig: Rig;

@@ -81,7 +81,7 @@ export const laterEndings: Readonly<Record<string, string>> = {
 
 /**
  * The contradictions in behavior, under the release whose result was wrong, each with the reason for that choice. The keys are rows of
- * docs/upgrading.md, which tells users both results.
+ * docs/reference/compatibility.md, which tells users both results.
  */
 export const contradictions: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "9cd58e40": {

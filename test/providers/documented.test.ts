@@ -10,12 +10,15 @@ import { temporaryFolder } from "../support/temporary.ts";
 const root = path.resolve(import.meta.dirname, "../..");
 
 test("the provider that the documentation shows is loaded and conforms", async () => {
-  const text = await readFile(path.join(root, "docs/plugins.md"), "utf8");
+  const text = await readFile(path.join(root, "docs/reference/plugin-contract.md"), "utf8");
   const code = /```js\n(import \{ BeltError[\s\S]*?)```/.exec(text)?.[1] ?? "";
   await using folder = await temporaryFolder();
   const file = path.join(folder.path, "mine.mjs");
   await writeFile(file, code.replace('"beltkit"', JSON.stringify(pathToFileURL(path.join(root, "src/index.ts")).href)));
-  const plugin = checkedPlugin((await loadModule(file))["default"], { from: "docs/plugins.md", name: "mine" });
+  const plugin = checkedPlugin((await loadModule(file))["default"], {
+    from: "docs/reference/plugin-contract.md",
+    name: "mine",
+  });
   await using suite = providerConformance({
     plugin,
     open: () => plugin.open(providerContext({ env: {} })),

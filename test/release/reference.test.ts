@@ -20,7 +20,7 @@ it.each([...pages])("%s is as the program is now; to write it again, type: npm r
 
 describe("the error codes", () => {
   it("are all in the troubleshooting page, with their exit codes", () => {
-    const rows = pages.get("docs/troubleshooting.md")?.match(/^\| `[a-z.-]+` \| \d+ /gm) ?? [];
+    const rows = pages.get("docs/reference/errors.md")?.match(/^\| `[a-z.-]+` \| \d+ /gm) ?? [];
     expect(rows).toHaveLength(errorCodes.length);
     expect(rows).toEqual(expect.arrayContaining(["| `guard.quorum` | 4 ", "| `internal` | 1 "]));
   });

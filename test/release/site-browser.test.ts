@@ -39,6 +39,7 @@ it.each([
   "docs/reference/commands",
   "docs/reference/cluster-file",
   "docs/troubleshooting",
+  "docs/reference/errors",
   "docs/reference/environment",
 ])("%s fits a phone and a wide window, light and dark, without a message on the console", async (name) => {
   const url = urlOf(`${name}.html`);
@@ -70,7 +71,7 @@ it.each([
   ["the start of a word", "hetzn", "docs/providers/hetzner.html#hetzner"],
   ["a typo", "hetzer", "docs/providers/hetzner.html#hetzner"],
   ["a command", "belt evacuate", "docs/reference/commands.html#belt-evacuate"],
-  ["an error code", "swarm.damaged", "docs/troubleshooting.html#codes-swarm"],
+  ["an error code", "swarm.damaged", "docs/reference/errors.html#codes-swarm"],
 ])("a search for %s, %j, has %s among its first five results", async (_, query, address) => {
   const page = await browser.open(urlOf("search.html"), phone);
   await page.evaluate(typing(query));
@@ -95,7 +96,7 @@ it("a search says when nothing matches, and takes markup and brackets as text", 
 it.each(["light", "dark"] as const)(
   "code has several colors in the %s scheme, each readable on its block",
   async (scheme) => {
-    for (const name of ["docs/tutorial.html", "docs/scripting.html"]) {
+    for (const name of ["docs/tutorial.html", "docs/pipelines.html"]) {
       const page = await browser.open(urlOf(name), { width: 1280, scheme });
       const ground = await page.evaluate("getComputedStyle(document.querySelector('pre')).backgroundColor");
       const colors = await page.evaluate(

@@ -20,7 +20,7 @@ it("has the pages that the start page names, and the references", () => {
 
 it("has a menu by topic, in which a page's own topic is open", () => {
   const menu = /<nav.*<\/nav>/.exec(String(files.get("docs/backups.html")))?.[0];
-  expect(menu?.match(/<details open><summary>\w+/g)).toEqual(["<details open><summary>Repair"]);
+  expect(menu?.match(/<details open><summary>\w+/g)).toEqual(["<details open><summary>Data"]);
   expect(menu).toContain('<a href="providers/ssh.html">Existing hosts</a>');
 });
 
