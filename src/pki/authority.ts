@@ -36,6 +36,6 @@ export interface Authority {
 /** The error for issuing without the authority's key. */
 export function withoutKey(): BeltError {
   return new BeltError("state.no-authority", "the key of the cluster's certificate authority is missing", {
-    hint: "Anyone who has the key can share it: belt export --with-ca cluster.age. If the key is lost, replace the authority: belt rotate ca --now",
+    hint: "Anyone who has the key can share it: belt export --with-ca cluster.age. If the key is lost, replace the authority: belt rotate ca --revoke-now",
   });
 }

@@ -134,7 +134,7 @@ function issue(issuer: Issuer, subject: string, special: readonly Der[], days = 
 function readPair(certificatePem: string, keyPem: Secret | undefined): Pick<Issuer, "certificate" | "privateKey"> {
   const damaged = (what: string, cause?: unknown): BeltError =>
     new BeltError("state.damaged", `cannot use the cluster's certificate authority: ${what}`, {
-      hint: "Restore keys/ca.pem and keys/ca-key.pem from a copy of the cluster's folder, or replace the authority: belt rotate ca --now",
+      hint: "Restore keys/ca.pem and keys/ca-key.pem from a copy of the cluster's folder, or replace the authority: belt rotate ca --revoke-now",
       cause,
     });
   try {

@@ -181,6 +181,13 @@ it.each(Object.values(lines))("belt %s --dry-run asks nothing and changes nothin
   expect(output).toContain(said);
 });
 
+it.each([
+  ["ls", "belt volume backups"],
+  ["verify", "belt volume verify"],
+])("a refusal of belt volume backup %s points to %s", async (name, command) => {
+  expect(await dry(`volume backup ${name}`)).toMatchObject({ code: 2, output: expect.stringContaining(command) });
+});
+
 it("belt volume move says how a bind mount is moved", async () => {
   const refused = { code: 2, output: expect.stringContaining("copy its folder") };
   expect(await dry("volume move shop_web:/data node1")).toMatchObject(refused);

@@ -114,7 +114,7 @@ it("a CA whose key is lost is replaced only in one pass", async () => {
   await using cluster = await openCluster();
   await rm(cluster.keyFile("ca-key.pem"));
   await expect(cluster.plan({ keys: ["ca"] })).rejects.toMatchObject({
-    hint: expect.stringContaining("belt rotate ca --now"),
+    hint: expect.stringContaining("belt rotate ca --revoke-now"),
   });
   expect(await cluster.rotate({ keys: ["ca"], now: true })).toMatchObject({ kind: "done", trustsOldCa: false });
   expect(await cluster.changes()).toEqual([]);
@@ -124,7 +124,7 @@ it("a CA whose certificate is missing is never made anew in passing, and its key
   await using cluster = await openCluster();
   const key = await cluster.key("ca-key.pem");
   await rm(cluster.keyFile("ca.pem"));
-  const lost = { code: "state.lost", hint: expect.stringContaining("belt rotate ca --now") };
+  const lost = { code: "state.lost", hint: expect.stringContaining("belt rotate ca --revoke-now") };
   await expect(cluster.with(({ access }) => access.clientCertificates(signal))).rejects.toMatchObject(lost);
   expect(await cluster.findings()).toMatchObject([{ what: expect.stringContaining("is missing") }]);
   await expect(cluster.up()).rejects.toMatchObject(lost);
@@ -141,7 +141,7 @@ it("an expired CA issues nothing and restarts no engine, and names its rotation"
   await writeFile(cluster.keyFile("ca-key.pem"), old.keyPem.reveal());
   await expect(cluster.with(({ access }) => access.clientCertificates(signal))).rejects.toMatchObject({
     message: expect.stringContaining("expired on 1979"),
-    hint: "Replace it: belt rotate ca --now",
+    hint: "Replace it: belt rotate ca --revoke-now",
   });
   await cluster.up().catch(() => {});
   expect(atob(cluster.world().machines.node1.files[authorityFile])).toBe(pem);

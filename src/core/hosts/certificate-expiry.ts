@@ -111,7 +111,7 @@ export function judgeExpiries(expiries: readonly Expiry[], nowMs: number): reado
 function renewalOf({ of, operator }: Expiry, names: string, isOver: boolean) {
   switch (of) {
     case "authority":
-      return { subject: "the cluster's certificate authority", fix: belt("rotate ca --now") };
+      return { subject: "the cluster's certificate authority", fix: belt("rotate ca --revoke-now") };
     case "client":
       return { subject: "your client certificate", fix: belt("env") };
     case "granted": {

@@ -39,7 +39,7 @@ export async function reportKeys(
   const tell = (message: string): void => emit(context, { event: "note", message });
   if (isRestored)
     return tell(
-      `all keys are those of the backup from ${backup.swarm.at.slice(0, 10)}; if one was replaced since, it is valid again, so replace them: belt rotate --all --now`,
+      `all keys are those of the backup from ${backup.swarm.at.slice(0, 10)}; if one was replaced since, it is valid again, so replace them: belt rotate --all --revoke-now`,
     );
   if (Object.keys(history).length === 0) return;
   const [swarm, unlockKey] = await Promise.all([manager.swarm.inspect(signal), manager.swarm.unlockKey(signal)]);

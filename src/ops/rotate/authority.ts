@@ -115,7 +115,7 @@ function changeOf({ context, request, from }: Planning, pem: string): Change | u
 
 /** Until the old CA is dropped, it signs for the engines. @throws BeltError `state.no-authority` if it cannot. */
 async function requireOldKey({ keyring, deps }: ClusterContext, signing: string | undefined): Promise<void> {
-  const hint = "Replace it in one pass, after which old clients stop working: belt rotate ca --now";
+  const hint = "Replace it in one pass, after which old clients stop working: belt rotate ca --revoke-now";
   const endMs = signing === undefined ? undefined : (readCertificate(signing)?.validToDate.getTime() ?? 0);
   if (endMs !== undefined && endMs < deps.clock.now())
     throw new BeltError(

@@ -19,6 +19,7 @@ export function commandOf(request: RotationRequest): string {
   return quoteCommand([
     ...["belt", "rotate", ...(keys === "all" ? ["--all"] : keysOf(request))],
     ...(finish ? ["--finish"] : []),
+    // The first spelling of --revoke-now: unfinished rotations are stored under this text, and programs may compare it.
     ...(now ? ["--now"] : []),
     ...(swarmCa === "internal" ? ["--internal-ca"] : external),
   ]);

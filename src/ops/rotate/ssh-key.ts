@@ -35,7 +35,7 @@ export const sshKey: KeyRotation = async ({ context, request, observed }, signal
   const places = [compressNames(running), ...hops.map(({ address }) => `the jump host ${address}`)].join(" and ");
   const what = [
     `Add a new key on ${places}, log in with it, then remove the old one. Exports with the old key stop working.`,
-    request.now ? "End the open logins with the old key." : "Open logins stay; --now ends them.",
+    request.now ? "End the open logins with the old key." : "Open logins stay; --revoke-now ends them.",
     ...(off.length > 0
       ? [`${subject(off, "is off or unreachable, and keeps", "are off or unreachable, and keep")} the old key for now.`]
       : []),

@@ -105,7 +105,7 @@ export class Keyring {
     if (!canIssue || endMs >= clock.now()) return undefined;
     const day = new Date(endMs).toISOString().slice(0, 10);
     return new BeltError("state.no-authority", `the certificate authority of cluster ${cluster} expired on ${day}`, {
-      hint: "Replace it: belt rotate ca --now",
+      hint: "Replace it: belt rotate ca --revoke-now",
     });
   }
 
@@ -115,7 +115,7 @@ export class Keyring {
     const file = authorityFile(folder);
     if (!isTrusted() || (await ownerOf(file)) !== undefined) return undefined;
     return new BeltError("state.lost", `the certificate authority of cluster ${cluster} is missing: ${file}`, {
-      hint: "Put it back from an export or a copy, or replace it, after which old clients stop working: belt rotate ca --now",
+      hint: "Put it back from an export or a copy, or replace it, after which old clients stop working: belt rotate ca --revoke-now",
     });
   }
 

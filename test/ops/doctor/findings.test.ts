@@ -10,7 +10,7 @@ const dayMs = 86_400_000;
 
 it.each([
   ["authority", 31, 3650, undefined],
-  ["authority", 29, 3650, "warning: belt rotate ca --now"],
+  ["authority", 29, 3650, "warning: belt rotate ca --revoke-now"],
   ["engine", -1, 365, "problem: belt up"],
   ["granted", 29, 30, undefined],
   ["granted", 6, 30, "warning: Ask whoever gave you access to send you a new file, made with: belt access add ann"],

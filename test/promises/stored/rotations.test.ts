@@ -94,7 +94,7 @@ describe.each([
       await using rig = await openWorldRig(today, fixture);
       await rig.wait(600_000); // until the lock in the swarm has expired
       expect((await rig.run(["status"])).stderr).toContain("belt rotate --all --now");
-      await rig.belt("rotate", "--all", "--now", "--yes");
+      await rig.belt("rotate", "--all", during === "ssh" ? "--now" : "--revoke-now", "--yes");
       for (const [name, then] of Object.entries(made)) expect(keyIn(rig.project, name)).toBe(recorded(fixture, then));
       for (const key of ["root", "tokens", "unlockKey"])
         expect(swarmOf(rig.world())[key]).not.toEqual(swarmOf(fixture.world)[key]);

@@ -74,7 +74,7 @@ export const accessLs: CliCommand = {
 export const accessRm: CliCommand = {
   usage: "<name>",
   details:
-    "Removes the key from all machines; if a machine does not answer, the next up removes it there. Open logins stay, and the certificate is valid until it expires, because Docker cannot revoke certificates.\n\nAn operator was root on the managers, and could read the join tokens and the swarm's keys. With --rotate, belt also ends their logins and replaces all five keys, as belt rotate --all --now does: engines restart in a rollout, and other operators need new client certificates.",
+    "Removes the key from all machines; if a machine does not answer, the next up removes it there. Open logins stay, and the certificate is valid until it expires, because Docker cannot revoke certificates.\n\nAn operator was root on the managers, and could read the join tokens and the swarm's keys. With --rotate, belt also ends their logins and replaces all five keys, as belt rotate --all --revoke-now does: engines restart in a rollout, and other operators need new client certificates.",
   options: [
     dryRun,
     { flags: "--rotate", summary: "Also end the operator's open logins, and replace every key that they could read" },

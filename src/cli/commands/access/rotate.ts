@@ -24,12 +24,13 @@ import { explainedTerm } from "../../render/wrap.ts";
 export const rotate: CliCommand = {
   usage: "[key...]",
   details:
-    "The keys are ssh (root on every machine), ca (the engines' TLS port), swarm-ca (the nodes' certificates), tokens (to join the swarm) and unlock-key. belt shows what it will do, and asks. After an interruption, the same command finishes. A machine that is off keeps its old keys until the next change reaches it.\n\nThe CA is replaced in two steps, each with a rolling restart of the engines: clients of both CAs work until --finish drops the old one. After a leak, use --now.",
+    "The keys are ssh (root on every machine), ca (the engines' TLS port), swarm-ca (the nodes' certificates), tokens (to join the swarm) and unlock-key. belt shows what it will do, and asks. After an interruption, the same command finishes. A machine that is off keeps its old keys until the next change reaches it.\n\nThe CA is replaced in two steps, each with a rolling restart of the engines: clients of both CAs work until --finish drops the old one. After a leak, use --revoke-now.",
   options: [
     dryRun,
     { flags: "--all", summary: "Replace all five keys", excludes: ["--finish"] },
     {
-      flags: "--now",
+      flags: "--revoke-now",
+      alias: "--now",
       summary: "Drop the old CA at once, end logins with the old SSH key, and restart even outside rollout.window",
     },
     { flags: "--finish", summary: "Drop the old CA, after clients have got certificates from the new one" },
@@ -45,7 +46,7 @@ export const rotate: CliCommand = {
   ],
   examples: [
     ["belt rotate ssh", "A new SSH key; old exports stop working"],
-    ["belt rotate --all --now", "Every key at once, after a leak"],
+    ["belt rotate --all --revoke-now", "Every key at once, after a leak"],
     ["belt rotate ca && belt rotate ca --finish", "The CA in two steps; renew the clients in between"],
   ],
   seeAlso: [
@@ -56,7 +57,7 @@ export const rotate: CliCommand = {
   run: async (call, context) => {
     const request: RotationRequest = {
       keys: keysIn(call),
-      now: call.flag("--now"),
+      now: call.flag("--revoke-now"),
       finish: call.flag("--finish"),
       swarmCa: await swarmCaIn(context, call),
       allowDataLoss: call.flag("--allow-data-loss"),

@@ -1,3 +1,4 @@
+import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
 import { dryRun } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
@@ -21,12 +22,17 @@ export const volumeBackup: CliCommand = {
     ["belt volume backup", "All volumes"],
     ["belt volume backup shop_db --dry-run", "How this one would be backed up"],
   ],
+  seeAlso: [
+    ["belt volume backups", "To list the backups"],
+    ["belt volume verify", "To check that they can be restored"],
+  ],
   json: "lines",
   run: (call, context) =>
     perform(context, async ({ volumes }) => {
       const options = { acceptSize: call.flag("--accept-size"), forgetDamaged: call.flag("--forget-damaged") };
+      const explain = (error: unknown): Promise<never> => Promise.reject(withLookalike(error, call.args[0]));
       if (context.globals.dryRun) {
-        const plan = await volumes.planBackup(call.args, context.signal, options);
+        const plan = await volumes.planBackup(call.args, context.signal, options).catch(explain);
         for (const line of [
           ...plan.volumes.map((one) => `${one.volume} on ${one.node}: ${one.method}`),
           ...(plan.expired ?? []).map((one) => `Delete the backup ${one.id} of ${one.volume}, from ${one.at}`),
@@ -35,12 +41,20 @@ export const volumeBackup: CliCommand = {
           say(context, line);
         wouldDo(context, `back up ${count(plan.volumes.length, "volume")} to ${plan.store}`);
       }
-      const outcome = await volumes.backUp(call.args, context.signal, options);
+      const outcome = await volumes.backUp(call.args, context.signal, options).catch(explain);
       const but = outcome.warnings?.length ? `, with ${count(outcome.warnings.length, "warning")}` : "";
       const done = `Backed up ${count(outcome.backups.length, "volume")} to ${outcome.store}${but}`;
       return { outcome, done, unchanged: "There is no volume to back up", next: "belt volume verify" };
     }),
 };
+
+/** `ls` and `verify` are subcommands of `belt backup`. Here they are valid names of volumes, so only a refusal points to the command. */
+function withLookalike(error: unknown, name: string | undefined): unknown {
+  if (!isBeltError(error, "usage.invalid") || (name !== "ls" && name !== "verify")) return error;
+  const meant = name === "ls" ? "To list the backups: belt volume backups" : "To check the backups: belt volume verify";
+  const hint = [`"${name}" was read as the name of a volume. ${meant}`, error.hint].filter(Boolean).join("\n");
+  return new BeltError(error.code, error.message, { hint, cause: error });
+}
 
 /** Lists the backups of volumes. */
 export const volumeBackups: CliCommand = {
