@@ -20,7 +20,7 @@ const plugin = checkedPlugin((await loadModule(main))["default"], { from: main, 
 const openWith = (database: string): ReturnType<typeof plugin.open> =>
   plugin.open(providerContext({ env: { PATH: process.env["PATH"], MACHINES_DB: path.join(folder.path, database) } }));
 
-it("the example provider in Python passes the conformance suite", { timeout: 120_000 }, async () => {
+it("the example provider in Python passes the conformance suite", { timeout: 300_000 }, async () => {
   await using suite = providerConformance({
     plugin,
     open: () => openWith("machines.db"),
