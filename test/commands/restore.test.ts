@@ -129,5 +129,7 @@ it("gives up only managers that do not answer, also those that the file no longe
       message: expect.stringContaining("mg1 is still in a swarm"),
     });
   changeMachine(all.folder, "mg1", () => ({ isSilent: true }));
-  await expect(restore()).rejects.toMatchObject({ hint: expect.stringMatching(/--lost mg1$/) });
+  await expect(restore()).rejects.toMatchObject({ hint: expect.stringMatching(/then run: .* --lost mg1$/) });
+  await all.describe(groupsOf("mg1", "node1"));
+  await expect(restore()).rejects.toMatchObject({ hint: expect.stringMatching(/add a manager .* with --lost mg1$/) });
 });

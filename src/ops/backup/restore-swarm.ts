@@ -271,7 +271,7 @@ async function findBegun(
   signal: AbortSignal,
 ): Promise<Begun | undefined> {
   const off = managers.filter(({ name, state }) => state.kind !== "running" && !givenUp.has(name));
-  if (off.length > 0) throw mayHaveSwarm(off, again);
+  if (off.length > 0) throw mayHaveSwarm(context, off, again);
   const inspect = async (machine: Machine) => {
     const isLost = givenUp.has(machine.name);
     try {
@@ -280,7 +280,7 @@ async function findBegun(
     } catch (error) {
       if (!isBeltError(error, "timeout", "ssh.unreachable", "ssh.closed", "ssh.deadline")) throw error;
       if (isLost) return [];
-      throw mayHaveSwarm([machine], again);
+      throw mayHaveSwarm(context, [machine], again);
     }
   };
   const inspected = (await Promise.all(managers.filter(({ state }) => state.kind === "running").map(inspect))).flat();
@@ -296,18 +296,22 @@ async function findBegun(
   });
 }
 
-function mayHaveSwarm(off: readonly Machine[], again: string): BeltError {
+function mayHaveSwarm({ spec }: Pick<ClusterContext, "spec">, off: readonly Machine[], again: string): BeltError {
   const all = off.map(({ name }) => name);
   const names = compressNames(all);
   const [it, itIs, itStays] = all.length === 1 ? ["it", "it is", "it stays"] : ["them", "they are", "they stay"];
   // An adopted host has no provider that could start it.
   const canStart = off.every(({ given, state }) => !given && state.kind !== "running");
   const start = canStart ? `Start ${it}: ${quoteCommand(["belt", "start", names])}.` : `Switch ${it} on.`;
+  const lost = quoteCommand(["--lost", names]);
+  const giveUp = managersOf(spec).some((name) => !all.includes(name))
+    ? `then run: ${again} ${lost}`
+    : `add a manager with a new name to the cluster file, and repeat this command with ${lost}`;
   return new BeltError(
     "guard.quorum",
     `${subject(all, "is", "are")} off or unreachable, and may still hold the swarm's state`,
     {
-      hint: `${start} If ${itIs} lost for good, make sure that ${itStays} off, then run: ${again} ${quoteCommand(["--lost", names])}`,
+      hint: `${start} If ${itIs} lost for good, make sure that ${itStays} off, ${giveUp}`,
     },
   );
 }
