@@ -29,6 +29,15 @@ it("names the machine on which a service that an interrupted backup has stopped 
   ]);
 });
 
+it("names the machine that cannot be asked in a backup and in its plan, if no other has a volume", async () => {
+  await using world = await openInWorld(file);
+  await world.up();
+  world.change(({ machines }) => ({ machines: { ...machines, node1: { ...machines.node1, isSilent: true } } }));
+  const error = { code: "guard.data", message: expect.stringContaining("cannot read the volumes of node1") };
+  await expect(world.with(({ volumes }) => volumes.planBackup([], signal))).rejects.toMatchObject(error);
+  expect((await world.with(({ volumes }) => volumes.backUp([], signal))).failures).toMatchObject([{ error }]);
+});
+
 it.each([
   ["node1 does not meet the constraint", { Placement: { Constraints: ["node.role==manager"] } }],
   ["node1 lacks the free ports, CPU or memory", { Placement: { MaxReplicas: 1 } }],

@@ -59,6 +59,8 @@ export async function planBackup(
   const store = await storeOf(context);
   const seen = await survey(context, signal);
   const { units, leftOut } = await select(context.spec, seen, names, signal);
+  // Beside other volumes, these fail only a part of the run.
+  if (units.length === 0) for (const [, refuse] of unreadable(seen, names)) refuse();
   let reader: VolumeHost | undefined;
   for (const { host } of units) if (!(await host.lacks("restic", signal))) reader = host;
   const all = units.flatMap((unit) => methodsOf(seen, unit).methods.map((one) => ({ ...one, node: unit.host.name })));
@@ -111,9 +113,7 @@ export async function backUpVolumes(
   if (halted.length > 0) seen = await survey(context, signal);
   const store = await storeOf(context);
   const { units, leftOut } = await select(context.spec, seen, names, signal);
-  for (const { name } of names.length === 0 ? seen.silent : []) await attempt(name, async () => hostOf(seen, name));
-  for (const { from, volumes } of names.length === 0 ? seen.record.moves : [])
-    await attempt(from, async () => refuseMoving(seen, volumes));
+  for (const [machine, refuse] of unreadable(seen, names)) await attempt(machine, async () => refuse());
   const restics: Restic[] = [];
   const writers = [...new Set(units.map((unit) => unit.host))].map(
     (host) => new Restic(context, store, host, seen.hosts),
@@ -257,6 +257,15 @@ export async function backUpVolumes(
   const machines = [...new Set([...written.values()].map(({ host }) => host.session.machine))];
   const again = quoteCommand([...backupCommand.split(" "), ...(acceptSize ? ["--accept-size"] : []), ...names]);
   return { ...conclude(context, results, machines, again), store: store.name, backups, warnings };
+}
+
+/** The machines on which a run of all backups cannot read everything, each with a call that throws the reason. */
+function unreadable(seen: Survey, names: readonly string[]): readonly (readonly [string, () => unknown])[] {
+  if (names.length > 0) return [];
+  return [
+    ...seen.silent.map(({ name }) => [name, () => hostOf(seen, name)] as const),
+    ...seen.record.moves.map(({ from, volumes }) => [from, () => refuseMoving(seen, volumes)] as const),
+  ];
 }
 
 function titlesOf(backups: readonly VolumeBackup[]): string {
