@@ -219,6 +219,10 @@ it("is finished by the same command after a kill at each point of the journal", 
   }
   expect(point).toBeGreaterThan(10);
   await expectClean();
+  // Each removal of a machine below would move these dozens of old copies, one at a time.
+  const old = (await volumes()).filter(({ name }) => name.includes(".old-"));
+  for (const [node, copies] of Map.groupBy(old, (one) => one.node))
+    await must(rig, `volume rm ${copies.map(({ name }) => name).join(" ")} --node ${node} --yes`);
 }, 2_700_000); // two moves for each point
 
 it("is finished or called off after kills in the copy, and between the renames", async () => {
