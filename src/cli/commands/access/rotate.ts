@@ -31,7 +31,8 @@ export const rotate: CliCommand = {
     {
       flags: "--revoke-now",
       alias: "--now",
-      summary: "Drop the old CA at once, end logins with the old SSH key, and restart even outside rollout.window",
+      summary:
+        "Drop the old CA at once, end logins with the old SSH key, and restart even outside rollout.window (also spelled --now)",
     },
     { flags: "--finish", summary: "Drop the old CA, after clients have got certificates from the new one" },
     {
