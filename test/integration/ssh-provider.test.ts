@@ -132,6 +132,22 @@ describe("a host that exists already", () => {
     expect(await everything()).toBe(before);
   });
 
+  it("that another folder has released and adopted again is listed as its new machine, and can be released", async () => {
+    const id = "c0ffee0123456789";
+    const [stale, other] = await Promise.all(["stale", "fresh"].map((folder) => ssh.open(contextFor(folder))));
+    const adopt = async (provider) => (await provider.create([request(id, host().name)], signal))[0].machine;
+    const first = await adopt(stale);
+    await other.remove([await adopt(other)], signal);
+    const second = await adopt(other);
+    expect(second.id).not.toBe(first.id);
+    // A file without that host must not get to remove it.
+    expect(await (await ssh.open(contextFor("stale", []))).list(id, signal)).toEqual([]);
+    const listed = await stale.list(id, signal);
+    expect(listed).toMatchObject([{ id: second.id, state: { kind: "running" } }]);
+    await stale.remove(listed, signal);
+    expect(await hosts.run(host(), "ls", "/etc")).not.toContain("beltkit");
+  });
+
   it("of another cluster is refused, and so is one that is another machine of the same cluster", async () => {
     await using provider = await ssh.open(contextFor("first"));
     const outcome = await take(provider, "one");

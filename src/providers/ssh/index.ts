@@ -113,6 +113,7 @@ async function list(
       if (before && before.untilMs > context.clock.elapsed()) return before.machine;
       const machine = await observeAdopted(host, observer, signal);
       if (!machine && host.pending) memory.dismiss(host.id);
+      if (machine && machine.id !== host.id) memory.renew(machine);
       if (machine?.state.kind === "failed")
         unreachable.set(host.id, { machine, untilMs: context.clock.elapsed() + skipMs });
       return machine;

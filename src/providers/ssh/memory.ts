@@ -35,6 +35,8 @@ const hostSchema = z.object({
 /** An adopted host. */
 export type AdoptedHost = Readonly<z.infer<typeof hostSchema>>;
 
+type Adoption = Pick<AdoptedHost, "createdAt" | "id" | "name" | "specHash">;
+
 const schema = z.object({ version: z.literal(1), hosts: z.array(hostSchema) });
 
 /**
@@ -49,6 +51,8 @@ export interface Memory {
   whilePending(host: AdoptedHost, work: () => Promise<void>): Promise<void>;
   /** No longer lists a pending host that lacks the key. Writes nothing, as readers have no lock: the next change forgets it. */
   dismiss(id: string): void;
+  /** Lists a host as the machine that it has become. Like `dismiss`, it writes nothing. */
+  renew(now: Adoption): void;
   /** Forgets the host with this id. */
   drop(id: string): Promise<void>;
 }
@@ -58,15 +62,22 @@ export function openMemory(folder: string): Memory {
   const file = path.join(folder, "hosts.json");
   const mutex = new Mutex();
   const [busy, dismissed] = [new Set<string>(), new Set<string>()];
+  const renewed = new Map<string, Adoption>();
   const read = async (): Promise<readonly AdoptedHost[]> =>
-    parse(file, await readTextIfThere(file)).filter(({ id, pending }) => !(pending && dismissed.has(id)));
+    parse(file, await readTextIfThere(file))
+      .map((host) => ({ ...host, ...renewed.get(host.name) }))
+      .filter(({ id, pending }) => !(pending && dismissed.has(id)));
   const change = (edit: (hosts: readonly AdoptedHost[]) => readonly AdoptedHost[]): Promise<void> =>
     mutex.run(async () => {
       const hosts = edit(await read());
       if (hosts.length === 0) await removePath(file);
       else await writeFileAtomic(file, `${JSON.stringify({ version: 1, hosts }, undefined, 2)}\n`, 0o600);
     });
-  const put: Memory["put"] = (host) => change((hosts) => [...hosts.filter(({ name }) => name !== host.name), host]);
+  const put: Memory["put"] = (host) =>
+    change((hosts) => {
+      renewed.delete(host.name);
+      return [...hosts.filter(({ name }) => name !== host.name), host];
+    });
   return {
     list: async () => (await read()).filter(({ id }) => !busy.has(id)),
     put,
@@ -78,6 +89,7 @@ export function openMemory(folder: string): Memory {
         .finally(() => busy.delete(host.id));
     },
     dismiss: (id) => void dismissed.add(id),
+    renew: ({ name, id, createdAt, specHash }) => void renewed.set(name, { name, id, createdAt, specHash }),
     drop: (id) => change((hosts) => hosts.filter((host) => host.id !== id)),
   };
 }

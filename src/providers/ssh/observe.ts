@@ -19,7 +19,7 @@ export interface Observer {
 /**
  * The current state of an adopted host: running if it answers with our marker, with the addresses that it has now; failed, with the
  * reason, if it does not answer; `undefined` if its marker is missing or another cluster's, or if it is pending and lacks
- * the cluster's key.
+ * the cluster's key. A host of the file that another folder has released and adopted again has the id in its marker.
  */
 export async function observeAdopted(
   host: AdoptedHost,
@@ -40,9 +40,17 @@ export async function observeAdopted(
     const found = await withDeadline(deadline, context.clock, signal, async (inner) =>
       readSelfReport(await cluster.connect(machine, inner), host.privateAddress, inner),
     );
-    if (found.marker?.id !== host.id) return undefined;
-    const { maskedUnits } = found;
-    const seen = { ...machine, given: { ...machine.given, ...(maskedUnits && { maskedUnits }) } };
+    const { marker, maskedUnits } = found;
+    const isListed = entry !== undefined && marker?.clusterId === host.clusterId && marker.machine === host.name;
+    if (!marker || (marker.id !== host.id && !isListed)) return undefined;
+    const { id, createdAt, specHash } = marker.id === host.id ? host : marker;
+    const seen = {
+      ...machine,
+      id,
+      createdAt,
+      specHash,
+      given: { ...machine.given, ...(maskedUnits && { maskedUnits }) },
+    };
     const isElsewhere = found.hasMoved || (entry !== undefined && entry.address !== host.address);
     return isElsewhere ? await atPresent(seen, { host, entry, found }, context, signal) : seen;
   } catch (error) {
