@@ -24,7 +24,16 @@ import {
   type Revision,
   surplus,
 } from "../../swarm/stacks/revisions.ts";
-import { isJob, isMigration, modeOf, nameOf, valueAt, withReferences, withValue } from "../../swarm/stacks/spec.ts";
+import {
+  isJob,
+  isMigration,
+  modeOf,
+  nameOf,
+  replicasOf,
+  valueAt,
+  withReferences,
+  withValue,
+} from "../../swarm/stacks/spec.ts";
 import { pinnedLike, refuseHalted } from "../../swarm/tasks/data-spec.ts";
 import type { Verdict } from "../../swarm/tasks/judge.ts";
 import { ownersSpec } from "../../swarm/tasks/temporary-spec.ts";
@@ -33,6 +42,7 @@ import { poll } from "../../util/async/wait.ts";
 import { digest } from "../../util/digest.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { Finding } from "../../util/finding.ts";
+import { confirmScaledDown } from "../drain/scaled-down.ts";
 import { inRounds, newClaims, refusedPort, sharedClaims } from "./claims.ts";
 import { type Comparing, compareStack } from "./compare/compare.ts";
 import { Disks } from "./compare/disks.ts";
@@ -454,6 +464,11 @@ async function write(
       if (waitFor(live, one.spec)) emit(context, { event: "work-finished", work: one.work, effect: "changed" });
     });
   }
+  const shrunk = writes.filter(({ spec }) => {
+    const before = live.services.get(nameOf(spec));
+    return before && Number(replicasOf(spec)) < Number(replicasOf(before.spec));
+  });
+  await confirmScaledDown(context, { manager: managers, names: shrunk.map(({ spec }) => nameOf(spec)) }, signal);
 }
 
 /** Waits for ports, which the swarm frees shortly after the update that drops them. After a timeout, the next write reports the conflict. */

@@ -25,6 +25,7 @@ import { forAll } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import { visibleLine } from "../../util/text/visible.ts";
+import { confirmScaledDown } from "../drain/scaled-down.ts";
 import { ofService } from "../drain/service-specs.ts";
 import { registryAuthFor } from "../images/login.ts";
 import { noSuchName } from "../tasks/select.ts";
@@ -115,6 +116,7 @@ export async function changeInPlace(
     );
   });
   const names = services.map(({ name }) => name);
+  if (!restarts) await confirmScaledDown(context, { manager: managers, names }, signal);
   await context.journal.closeOpen(({ on }) => names.some((name) => on === `${ofService}${name}`)); // of interrupted commands
   const counts = changing.map(({ name, spec }) => `${name}=${replicasOf(spec)}`).join(" ");
   const back =

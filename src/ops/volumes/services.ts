@@ -14,6 +14,7 @@ import { keepingPrevious, releasedSpec } from "../../swarm/tasks/temporary-spec.
 import { poll, waitFor } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import { belt } from "../../util/finding.ts";
+import { confirmScaledDown } from "../drain/scaled-down.ts";
 import { ofService, rewriteAll, stopwatch } from "../drain/service-specs.ts";
 import type { Mounter, Survey } from "./survey.ts";
 import type { VolumeHost } from "./volume-host.ts";
@@ -78,8 +79,14 @@ export class ServiceGroup {
     signal: AbortSignal,
   ): Promise<void> {
     const tasks = await this.#managers.tasks.list(host.node?.id, signal);
-    await this.change((spec) => haltedSpec(spec, { command, node: host.node?.hostname ?? host.name }), signal);
+    await this.scaleDown((spec) => haltedSpec(spec, { command, node: host.node?.hostname ?? host.name }), signal);
     await this.awaitStopped(host, { volumes, tasks }, signal);
+  }
+
+  /** The writes of {@link halt}, which need the lock. */
+  async scaleDown(halted: (spec: RawObject) => RawObject, signal: AbortSignal): Promise<void> {
+    await this.change(halted, signal);
+    await confirmScaledDown(this.#context, { manager: this.#managers, names: this.#names }, signal);
   }
 
   /** The wait of {@link halt}, which needs no lock. `tasks` are those that the node had before. */

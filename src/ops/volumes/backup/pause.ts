@@ -83,7 +83,7 @@ export async function whileStopped(held: Held, pause: Pause, copy: () => Promise
   if (names.length > 0) emit(context, { event: "note", message: `stopping ${names.join(", ")} for the backup` });
   try {
     const halt = { command: backupCommand, node: host.node?.hostname ?? host.name };
-    await group.change((spec) => haltedSpec(spec, { ...halt, lease: leases.get(stackOf(spec))?.name }), signal);
+    await group.scaleDown((spec) => haltedSpec(spec, { ...halt, lease: leases.get(stackOf(spec))?.name }), signal);
     const before = await readSpecs();
     if (!keepsLock) await held.unlock();
     await group.awaitStopped(host, { volumes, tasks }, signal);
