@@ -23,7 +23,7 @@ it("a flag takes the same kind of value in every command, or none in all", () =>
 });
 
 it.each(options.filter(({ spec }) => spec.alias))(
-  "belt $entry.name takes $spec.alias for $name, and its help does not show it",
+  "belt $entry.name takes $spec.alias for $name, and its help shows it only if belt prints it",
   async ({ entry, definition, spec, name, value }) => {
     const operands = (definition.usage.match(/<[^>]+>/g) ?? []).map(() => "x");
     const args = [spec.alias, ...(value ? ["7"] : []), ...(spec.needs ? [spec.needs] : []), ...operands];
@@ -31,6 +31,8 @@ it.each(options.filter(({ spec }) => spec.alias))(
     const given = spec.repeatable ? call.list(name)[0] : value ? call.text(name) : call.flag(name);
     expect(given).toBe(value ? "7" : true);
     const { stdout } = await belt(["help", ...entry.name.split(" ")]);
-    expect(stdout.match(/--[\w-]+/g)).not.toContain(spec.alias);
+    // An unfinished rotation is stored and advised under its first spelling.
+    const isPrinted = entry.name === "rotate" && spec.alias === "--now";
+    expect(stdout.match(/--[\w-]+/g).includes(spec.alias)).toBe(isPrinted);
   },
 );
