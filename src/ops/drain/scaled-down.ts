@@ -1,3 +1,4 @@
+import { emit } from "../../core/context.ts";
 import type { Engine, SwarmService } from "../../swarm/engine.ts";
 import { serviceNames } from "../../swarm/tasks/service-names.ts";
 import { keepingPrevious } from "../../swarm/tasks/temporary-spec.ts";
@@ -32,6 +33,10 @@ export async function confirmScaledDown(
     );
     surplus = own.filter(({ id, desired }) => new Set(wanted.get(id)?.map(({ slot }) => slot)).size > desired);
     const services = surplus.filter(({ id, version }) => lasted(`${id} ${version}`, true) >= repeatMs);
+    for (const { name } of services.filter(({ isOwnersUpdate }) => isOwnersUpdate)) {
+      const message = `the swarm missed the scale-down of ${name}, so belt repeats it. To undo that update, use belt rollback ${name}, not docker service rollback`;
+      emit(context, { event: "note", message });
+    }
     await rewriteAll(context, { manager, services }, keepingPrevious, inner);
     return surplus.length === 0;
   });

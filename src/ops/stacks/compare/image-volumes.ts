@@ -18,13 +18,13 @@ async function describeAnonymous(
   disks: Disks,
   spec: RawObject,
   nodes: readonly SwarmNode[],
-  isMeant: (target: string) => boolean,
+  { isMeant, hasOneImage }: { readonly isMeant: (target: string) => boolean; readonly hasOneImage: boolean },
 ): Promise<string> {
   if (guardLabelOf(spec, dataLabel) === "disposable") return "";
   const counts = (mount: Mount): boolean =>
     isMeant(mount.target) && !isDisposable(mount, guardLabelOf(spec, disposableLabel));
-  // The tasks of a service have one image, so a node without such a volume stands for the rest.
-  const sample = await disks.someTasks(nodes, nameOf(spec));
+  // A node without such a volume stands for the rest, unless an update may have stopped halfway.
+  const sample = hasOneImage ? await disks.someTasks(nodes, nameOf(spec)) : [];
   if (
     sample.length > 0 &&
     !sample.flatMap(({ mounts }) => mounts).some((mount) => isAnonymous(mount.source) && counts(mount))
@@ -47,13 +47,14 @@ function isImages(spec: RawObject, path: string): boolean {
 /** What a service loses with the tasks that a change replaces, evicts or scales away. */
 export async function lostWithTasks(
   disks: Disks,
-  { name, spec, before, isReplaced, runsOn }: Subject,
+  { name, spec, before, isReplaced, runsOn, serving }: Subject,
 ): Promise<readonly Finding[]> {
   if (!before) return [];
   const shrinks = Number(replicasOf(spec)) < Number(replicasOf(before));
   const nodes = isReplaced || shrinks ? runsOn : runsOn.filter((node) => !fitsOn(spec, node));
   // For a replacement, the guard of mounts reports the volumes that the spec has.
-  const what = await describeAnonymous(disks, spec, nodes, (path) => !isReplaced || isImages(before, path));
+  const isMeant = (path: string): boolean => !isReplaced || isImages(before, path);
+  const what = await describeAnonymous(disks, spec, nodes, { isMeant, hasOneImage: serving > 0 });
   const message =
     shrinks && !isReplaced
       ? `each task of ${name} that is scaled away loses its files: ${what}`
@@ -68,7 +69,7 @@ export async function lostWithService(
   spec: RawObject,
   nodes: readonly SwarmNode[],
 ): Promise<readonly Finding[]> {
-  const what = await describeAnonymous(disks, spec, nodes, () => true);
+  const what = await describeAnonymous(disks, spec, nodes, { isMeant: () => true, hasOneImage: false });
   return what
     ? [warning("data.destroyed", nameOf(spec), `removing ${nameOf(spec)} deletes ${what}`, keepAnonymous)]
     : [];
@@ -80,7 +81,10 @@ export async function unkeptFiles(
   spec: RawObject,
   nodes: readonly SwarmNode[],
 ): Promise<readonly Finding[]> {
-  const what = await describeAnonymous(disks, spec, nodes, (path) => isImages(spec, path));
+  const what = await describeAnonymous(disks, spec, nodes, {
+    isMeant: (path) => isImages(spec, path),
+    hasOneImage: true,
+  });
   const message = `the image of ${nameOf(spec)} has a volume of its own, and a new task starts without those files: ${what}`;
   return what ? [warning("data.covered", nameOf(spec), message, keepAnonymous)] : [];
 }

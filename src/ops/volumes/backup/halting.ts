@@ -10,6 +10,7 @@ import { haltedSpec, haltOf, type LackedData } from "../../../swarm/tasks/data-s
 import { type Judged, slotOf, type Workload } from "../../../swarm/tasks/judge.ts";
 import { keepingPrevious } from "../../../swarm/tasks/temporary-spec.ts";
 import { forAll } from "../../../util/async/concurrency.ts";
+import { confirmScaledDown } from "../../drain/scaled-down.ts";
 
 /** A service to halt, and the nodes on which it keeps running. */
 export interface Halting extends Pick<Judged, "service"> {
@@ -42,6 +43,7 @@ export async function haltAll(
       if (now) await engine.services.replaceSpec(now, haltedSpec(keepingPrevious(now), why), signal);
     }),
   );
+  await confirmScaledDown(context, { manager: engine, names: halted.map(({ service }) => service.name) }, signal);
 }
 
 /** Whether constraints can keep a service off the nodes that have lost its data, while its other tasks stay. */
