@@ -66,6 +66,8 @@ export const projects = [
     include: [
       "test/long/{backup,balancer,evacuate,identity,many-tasks,membership,recover,rolls,rotate-hosts,sixty,ui,upgrade,watch}.test.ts",
       "test/long/{aws,azure,cloud-test*,digitalocean,hetzner,openstack}.test.ts",
+      // It counts everything in a project that other files use too.
+      "test/long/openstack-kills.test.ts",
     ],
   },
   {
