@@ -219,7 +219,12 @@ const cluster = fakeCluster({
     },
   }),
   access: {
-    list: async () => [{ name: "anna", key: hostKey, since: made, until: made, certifiedUntil: made, ended: false }],
+    review: async () => ({
+      operators: [
+        { name: "anna", key: hostKey, since: made, until: made, certifiedUntil: made, ended: false, machines: ["mg1"] },
+      ],
+      findings: [],
+    }),
   },
   state: {
     lock: async () => ({ folder: holder, swarm: undefined, swarmError: undefined }),

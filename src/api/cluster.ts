@@ -132,7 +132,11 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"], op
         async ({ context: inner, save, signal }) => {
           const { up } = await import("../ops/apply/up.ts");
           const reads = followsPlan && !file ? await cache.recent() : undefined;
-          return await up(requireFresh(inner), { ...approval, only, onlyAdds, save, recent: reads }, signal);
+          return await up(
+            requireFresh(inner),
+            { ...approval, only, onlyAdds, save, recent: reads, appliesKeys: true },
+            signal,
+          );
         },
       );
     },

@@ -2,6 +2,7 @@ import { type ClusterContext, reach } from "../core/context.ts";
 import { type Picture, takePicture } from "../core/health/picture.ts";
 import { installedAs } from "../core/hosts/watcher-files.ts";
 import { machinesIn, type Observed } from "../core/observe/observed.ts";
+import { knownOperators } from "../ops/access/operators.ts";
 import { type Condition, conditionOf } from "../ops/doctor/condition.ts";
 import { type HealthReading, healthOf } from "../ops/doctor/health.ts";
 import { withDeadline } from "../util/async/deadline.ts";
@@ -26,6 +27,7 @@ export async function health(
   const found = await Promise.all([
     healthOf(context, observed, { ...options, picture }, signal),
     overdueBackup(context, signal),
+    ofAccess(context, observed, signal),
     ofVolumes(context, observed, picture, signal),
     ofWatcher(context, observed, signal),
     exposedWatchers(context, observed),
@@ -33,6 +35,14 @@ export async function health(
     ofRecords(context, picture, options, signal),
   ]);
   return found.flat().map(conditionOf);
+}
+
+async function ofAccess(context: ClusterContext, observed: Observed, signal: AbortSignal): Promise<readonly Finding[]> {
+  const known = await knownOperators(context).catch(() => undefined); // a plan reports a damaged list
+  if (!known?.operators.some(({ ended }) => ended)) return [];
+  const { accessFindings, surveyAccess } = await import("../ops/access/survey.ts");
+  const survey = await surveyAccess(context, { machines: machinesIn(observed), hasSwarm: !!observed.nodes }, signal);
+  return accessFindings(survey).filter(({ code }) => code === "access.ended");
 }
 
 async function ofBalancer(context: ClusterContext, { balancer, observed }: Picture): Promise<readonly Finding[]> {

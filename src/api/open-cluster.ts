@@ -244,8 +244,11 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
   const keyring = new Keyring({ folder, cluster: spec.name, vault, clock: deps.clock, isKnown, isTrusted });
   const sshKey = async () => (await keyring.ssh()).current;
   const keysFolder = source.kind === "file" ? path.dirname(source.path) : folder.path;
-  const ofOperators = once(() =>
-    readPublicKeys(spec.ssh.authorizedKeys, { homeFolder: deps.homeFolder, folder: keysFolder }),
+  const fileKeys = () => import("../ops/access/file-keys.ts");
+  const ofOperators = once(async () =>
+    (await fileKeys()).keysOfFile({ deps, folder, journal, keyring, source, spec }, (entries) =>
+      readPublicKeys(entries, { homeFolder: deps.homeFolder, folder: keysFolder }),
+    ),
   );
   const knownHosts = openKnownHosts(folder.knownHosts, deps.clock);
   const nodeNames = new NodeNames();
@@ -287,7 +290,10 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
     keyring,
     catchUp: async (context, signal) => (await import("../ops/rotate/catch-up.ts")).catchUp(context, signal),
     keys: async () => ({ ssh: await sshKey(), authority: await keyring.authority() }),
-    authorizedKeys: async () => [(await sshKey()).publicKey, ...(await ofOperators())],
+    authorizedKeys: async () => [
+      (await sshKey()).publicKey,
+      ...(await (await fileKeys()).withoutEnded({ deps, folder, keyring }, await ofOperators())),
+    ],
     operatorsKeys: ofOperators,
     knownHosts,
     fleet: new Fleet({ ...deps, onWaiting: reportWaiting(deps) }, clusterFor, nodeNames),

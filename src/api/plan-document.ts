@@ -105,7 +105,10 @@ export function readPlan({ file, text }: WrittenPlan, cluster: Cluster, now: Pla
   const isKnown = (change: SavedChange): boolean =>
     known.has(keyOf(change)) || known.has(JSON.stringify([change.action, change.machine, change.reason]));
   // Targets and records follow the machines, whose own changes are compared.
-  const more = now.changes.filter((change) => !change.resource?.follows && !change.inspected && !isKnown(change));
+  const compared = now.changes.filter(
+    ({ resource, inspected, values }) => !resource?.follows && (!inspected || values),
+  );
+  const more = compared.filter((change) => !isKnown(change));
   const [first] = more;
   if (!first) return planned.agreement;
   const others = more.length === 1 ? "" : `, and ${more.length - 1} more`;

@@ -48,6 +48,7 @@ export type FindingCode =
   | `services.${"short" | "not-scheduled" | "overrun" | "unclear" | "crash-loop" | "left-data"}`
   | `services.${"split-data" | "unpinned"}`
   | `data.${"unpinned" | "several-copies"}`
+  | `access.${"ended" | "keys" | "unconfirmed" | "unread"}`
   | `ssh.${"key-added" | "key-removed"}`
   | `stack.${"network-differs" | "volume-differs" | "network-name-taken" | "network-driver" | "subnet-overlap"}`
   | `stack.${"network-full" | "network-unused" | "content-differs" | "content-unknown" | "content-not-shared"}`

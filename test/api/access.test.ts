@@ -2,8 +2,9 @@ import { spawnSync } from "node:child_process";
 import { chmod, mkdir, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import { keepKeys } from "../../src/ops/access/authorized-keys.ts";
-import { type Operator, readOperators, writeOperator } from "../../src/ops/access/operators.ts";
+import { editKeys, readKeys } from "../../src/ops/access/authorized-keys.ts";
+import { type Operator, readOperators, writeOperators } from "../../src/ops/access/operators.ts";
+import { editFor, partOf } from "../../src/ops/access/settle.ts";
 import type { ExecOptions, ExecResult } from "../../src/ssh/connection.ts";
 import { clusterFolder } from "../../src/state/home/home.ts";
 import { ScriptedConnection } from "../support/scripted-connection.ts";
@@ -13,8 +14,10 @@ const until = "2027-01-16T12:00:00.000Z";
 const times = { since: until, until, certifiedUntil: until };
 const anna: Operator = { name: "anna", key: "ssh-ed25519 AAAAanna", ...times, ended: false };
 const ben: Operator = { ...anna, name: "ben", key: "ssh-ed25519 AAAAben" };
-const lineOf = ({ name, key }: Operator): string => `expiry-time="20270116120000" ${key} belt-access:${name}\n`;
+const lineOf = ({ name, key }: Operator): string => `expiry-time="20270116140000" ${key} belt-access:${name}\n`;
 const signal = AbortSignal.timeout(60_000);
+
+const withoutReceipts = async (file) => (await readFile(file, "utf8")).replace(/^# .* belt-access:#\n/gm, "");
 
 /** A login on this host whose home is a folder. */
 class Here extends ScriptedConnection {
@@ -26,7 +29,7 @@ class Here extends ScriptedConnection {
   }
 
   override async exec([file = "", ...words]: readonly string[], { stdin }: ExecOptions): Promise<ExecResult> {
-    const env = { PATH: process.env["PATH"], HOME: this.#home, TZ: "UTC" };
+    const env = { PATH: process.env["PATH"], HOME: this.#home, TZ: "XXX-2" };
     const input = typeof stdin === "string" ? stdin : "";
     const { status, stdout, stderr } = spawnSync(file, words, { env, input, encoding: "utf8" });
     return { code: status ?? 1, stdout, stderr };
@@ -41,8 +44,13 @@ async function login(text?: string) {
     await mkdir(path.dirname(file), { mode: 0o700 });
     await writeFile(file, text, { mode: 0o640 });
   }
-  const keep = (operators: readonly Operator[], how: "look" | "write" = "write") =>
-    keepKeys(new Here(home.path), operators, how, signal);
+  const keep = async (operators: readonly Operator[], how = "write") => {
+    const keys = await readKeys(new Here(home.path), signal);
+    const edit = editFor({ ...keys, seeded: [] }, operators);
+    if (how === "write") await editKeys(new Here(home.path), edit, signal);
+    const left = operators.flatMap((one) => (partOf(keys, one).others.length > 0 ? one.name : []));
+    return { differs: edit.changes.length > 0, left };
+  };
   return { home: home.path, file, keep, [Symbol.asyncDispose]: () => home[Symbol.asyncDispose]() };
 }
 
@@ -59,7 +67,7 @@ describe("the authorized keys of a machine", () => {
     expect(await there.keep([anna], "look")).toEqual({ differs: true, left: [] });
     expect(await readFile(there.file, "utf8").catch(() => undefined)).toBe(before);
     expect(await there.keep([anna])).toEqual({ differs: true, left: [] });
-    expect(await readFile(there.file, "utf8")).toBe(`${kept}${lineOf(anna)}`);
+    expect(await withoutReceipts(there.file)).toBe(`${kept}${lineOf(anna)}`);
     expect(await there.keep([anna])).toEqual({ differs: false, left: [] });
     expect(await readdir(path.dirname(there.file))).toEqual(["authorized_keys"]);
     expect((await stat(there.file)).mode & 0o777).toBe(before === undefined ? 0o600 : 0o640);
@@ -74,7 +82,7 @@ describe("the authorized keys of a machine", () => {
     await using there = await login(`${others}${lineOf(anna)}${lineOf(ben)}`);
     const ended = { ...anna, ended: true };
     expect(await there.keep([ended, ben])).toEqual({ differs: true, left: [] });
-    expect(await readFile(there.file, "utf8")).toBe(`${others}${lineOf(ben)}`);
+    expect(await withoutReceipts(there.file)).toBe(`${others}${lineOf(ben)}`);
     await writeFile(there.file, `${anna.key} anna@home\n`);
     expect(await there.keep([ended])).toEqual({ differs: false, left: ["anna"] });
   });
@@ -85,11 +93,11 @@ describe("the authorized keys of a machine", () => {
     await mkdir(path.dirname(elsewhere.file));
     await symlink(there.file, elsewhere.file);
     await elsewhere.keep([anna]);
-    expect(await readFile(there.file, "utf8")).toBe(`${others}${lineOf(anna)}`);
+    expect(await withoutReceipts(there.file)).toBe(`${others}${lineOf(anna)}`);
     await mkdir(`${there.file}.beltkit`);
     await chmod(path.dirname(there.file), 0o500);
     await expect(there.keep([ben])).rejects.toMatchObject({ code: "ssh.command-failed" });
-    expect(await readFile(there.file, "utf8")).toBe(`${others}${lineOf(anna)}`);
+    expect(await withoutReceipts(there.file)).toBe(`${others}${lineOf(anna)}`);
     await chmod(path.dirname(there.file), 0o700);
   });
 });
@@ -99,8 +107,8 @@ it("who has access is remembered until its end, once under each name", async () 
   const folder = clusterFolder(home, "shop");
   const end = Date.parse(until);
   expect(await readOperators(folder, 0)).toEqual([]);
-  for (const one of [anna, ben, { ...anna, ended: true }]) await writeOperator(folder, one, end - 1);
-  expect(await readOperators(folder, end - 1)).toEqual([ben, { ...anna, ended: true }]);
+  for (const one of [anna, ben, { ...anna, ended: true }]) await writeOperators(folder, [one], end - 1);
+  expect(await readOperators(folder, end - 1)).toEqual([{ ...anna, ended: true }, ben]);
   expect(await readOperators(folder, end)).toEqual([]);
   await writeFile(folder.operators, "{}");
   await expect(readOperators(folder, 0)).rejects.toMatchObject({ code: "state.damaged" });

@@ -17,6 +17,7 @@ function shop(change: Partial<Access> = {}) {
   const written: unknown[] = [];
   const access: Partial<Access> = {
     list: async () => [{ ...anna, ended: false }],
+    review: async () => ({ operators: [{ ...anna, ended: false, machines: ["mg1"] }], findings: [] }),
     give: async (wanted) => {
       given.push(wanted);
       return { outcome: anOutcome(), sealed: "sealed\n" };
@@ -68,14 +69,15 @@ describe("belt access", () => {
   it("ls shows who, since when and until when", async () => {
     const { setting } = shop();
     expect((await belt(["access", "ls"], setting)).stdout).toContain(
-      "anna  2026-12-17  2027-01-16  ssh-ed25519 AAAA\n",
+      "anna  2026-12-17  2027-01-16  ssh-ed25519 AAAA  mg1\n",
     );
     expect(JSON.parse((await belt(["access", "ls", "--json"], setting)).stdout)).toEqual({
       version: 1,
       cluster: "shop",
-      operators: [anna],
+      operators: [{ ...anna, machines: ["mg1"] }],
+      findings: [],
     });
-    const nobody = shop({ list: async () => [] });
+    const nobody = shop({ review: async () => ({ operators: [], findings: [] }) });
     expect((await belt(["access", "ls"], nobody.setting)).stdout).toBe("No operator has their own access to shop.\n");
   });
 

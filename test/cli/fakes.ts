@@ -403,6 +403,7 @@ const fakeState: Cluster["state"] = {
 
 const fakeAccess: Cluster["access"] = {
   list: async () => [],
+  review: async () => ({ operators: [], findings: [] }),
   give: unscripted("give"),
   end: unscripted("end"),
   clientCertificates: async () => ({ folder: ".belt/shop/keys/client", replaced: undefined }),

@@ -3,7 +3,6 @@ import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { authorityFile } from "../../src/core/hosts/steps/paths.ts";
 import { createAuthority } from "../../src/pki/create-authority.ts";
-import { generateKeyPair } from "../../src/ssh/keys.ts";
 import { parseBundle } from "../../src/state/bundle.ts";
 import { unseal } from "../../src/state/seal.ts";
 import { systemClock } from "../../src/util/async/clock.ts";
@@ -146,19 +145,6 @@ it("an expired CA issues nothing and restarts no engine, and names its rotation"
   await cluster.up().catch(() => {});
   expect(atob(cluster.world().machines.node1.files[authorityFile])).toBe(pem);
   expect(await cluster.rotate({ keys: ["ca"], now: true })).toMatchObject({ kind: "done" });
-});
-
-it("a plan says that an edit of ssh.authorizedKeys does not reach the machines that exist", async () => {
-  const [one, two] = ["one", "two"].map((name) => `ssh: { authorizedKeys: ["${generateKeyPair(name).publicKey}"] }\n`);
-  await using cluster = await openCluster(one);
-  const warnings = () =>
-    cluster.with(async (open) => (await open.plan({}, signal)).findings.filter(({ name }) => name === "ssh"));
-  expect(await warnings()).toEqual([]);
-  await cluster.describe(`${two}${groupsOf("mg1", "node[1:2]")}`, "", "members");
-  expect(await warnings()).toMatchObject([
-    { what: expect.stringMatching(/only new machines get .* two .* not mg1,node\[1:2\]/) },
-    { what: expect.stringMatching(/ one is no longer .* still accept it/) },
-  ]);
 });
 
 it("up says so when it replaces a CA of which both files are gone", async () => {

@@ -1,8 +1,9 @@
+import { spawnSync } from "node:child_process";
 import { readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, it } from "vitest";
 import { openCluster } from "../../src/api/open.ts";
-import { keepKeys } from "../../src/ops/access/authorized-keys.ts";
+import { editKeys, readKeys } from "../../src/ops/access/authorized-keys.ts";
 import { generateKeyPair } from "../../src/ssh/keys.ts";
 import { endingOf, managersAndWorkers, openRig, type Rig, startBelt } from "../support/rig.ts";
 import { queryEngine, refused } from "../support/rotation.ts";
@@ -68,7 +69,9 @@ it("an operator's own key and certificate open the cluster until they are taken 
   expect(await anna.belt("ssh", "node1", "--", "true")).toMatchObject({ code: 255 });
   expect(endingOf(await rig.up())).toBe("done");
   expect(await anna.belt("ssh", "node2", "--", "true")).toMatchObject({ code: 255 });
-  expect(await here("ssh", "mg1,node[1:2]", "--", "grep -c belt-access: .ssh/authorized_keys || true")).toMatchObject({
+  expect(
+    await here("ssh", "mg1,node[1:2]", "--", "grep -c belt-access:anna .ssh/authorized_keys || true"),
+  ).toMatchObject({
     stdout: expect.stringMatching(/^(\w+: +0\n?){3}$/),
   });
 
@@ -96,6 +99,42 @@ it("access to a key that somebody has already ends by itself", async () => {
   const [access] = await cluster.access.list();
   if (!access) throw new Error("nobody has access");
   const over = { ...access, until: new Date(Date.now() - 1000).toISOString() };
-  await keepKeys(await cluster.machines.connect("box1", signal), [over], "write", signal);
+  const connection = await cluster.machines.connect("box1", signal);
+  const drop = (await readKeys(connection, signal)).grants.map(({ line }) => line);
+  await editKeys(connection, { drop, write: [over] }, signal);
   expect(await ben.belt("ssh", "box1", "--", "hostname")).toMatchObject({ code: 255 });
+});
+
+it("an edit of ssh.authorizedKeys changes whom sshd lets in", async () => {
+  const pairs = [generateKeyPair("first"), generateKeyPair("second")];
+  const groups = "groups:\n  workers: { role: bare, machines: box1 }\n";
+  await using rig = await openRig("access-file", `ssh: { authorizedKeys: ["${pairs[0].publicKey}"] }\n${groups}`);
+  const folder = path.dirname(path.dirname(rig.state));
+  const logsIn = async ({ privateKey }, index) => {
+    const key = path.join(folder, `id${index}`);
+    await writeFile(key, privateKey.reveal(), { mode: 0o600 });
+    const options = [
+      "BatchMode=yes",
+      "IdentitiesOnly=yes",
+      "HostKeyAlias=box1",
+      `UserKnownHostsFile=${rig.state}/known_hosts`,
+    ];
+    const argv = [
+      "-F",
+      "/dev/null",
+      "-i",
+      key,
+      ...options.map((one) => `-o${one}`),
+      `root@${await addressOf(rig, "box1")}`,
+      "true",
+    ];
+    return spawnSync("ssh", argv).status === 0;
+  };
+  expect(endingOf(await rig.up())).toBe("done");
+  expect(await Promise.all(pairs.map(logsIn))).toEqual([true, false]);
+  const file = path.join(folder, "cluster.yml");
+  await writeFile(file, (await readFile(file, "utf8")).replace(pairs[0].publicKey, pairs[1].publicKey));
+  expect(endingOf(await rig.up())).toBe("done");
+  expect(await Promise.all(pairs.map(logsIn))).toEqual([false, true]);
+  expect(endingOf(await rig.up())).toBe("unchanged");
 });

@@ -36,7 +36,7 @@ const ssh = z.strictObject({
     .array(z.string().min(1))
     .default([])
     .describe(
-      "Public key files of operators. Each machine gets these keys when it is created, in addition to the cluster's own key. For machines that exist: belt access add.",
+      "Public keys, or their files, that every machine accepts beside the cluster's own key. belt up applies edits to existing machines. For access that expires: belt access add.",
     ),
   jump: jumpHosts
     .optional()

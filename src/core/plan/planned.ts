@@ -24,7 +24,7 @@ export type NodeChange =
 
 /**
  * What is done to a machine or its node; `configure` is about the swarm or a resource, `firewall` about
- * the rules on a host, `tune` about its kernel's settings and packages.
+ * the rules on a host, `tune` about its kernel's settings, its packages and its authorized keys.
  */
 export type ChangeAction =
   | "configure"
@@ -77,7 +77,7 @@ export interface Change {
   readonly adopts?: true;
   /** Whether `destroy` releases a host that keeps running; absent for everything else. */
   readonly releases?: true;
-  /** Set if only an inspection of the host finds it, as after an edit by hand. A saved plan need not have it. */
+  /** Set if only an inspection of the host finds it, as after an edit by hand. A saved plan need not have it, unless it has `values`. */
   readonly inspected?: true;
 }
 

@@ -120,6 +120,11 @@ async function runOnce<Result extends Outcome>(
   if (!operation.endsRestore && !endsCluster) refuseHalfRestored(context.journal.state, context.spec.name);
   const { spec } = context;
   if (writes && !endsCluster) await keepReserve(context.folder, spec.machines.length);
+  // The journal is about to forget the file against which an edit of the keys shows.
+  if (writes && !endsCluster && !(await pathExists(context.folder.appliedKeys))) {
+    const { appliedKeys, writeAppliedKeys } = await import("../applied-keys.ts");
+    await writeAppliedKeys(context.folder, await appliedKeys(before));
+  }
   await begin(before);
   if (writes && appliesFile) await setCurrentCluster(context.home, spec.name);
   if (attempt.announce())

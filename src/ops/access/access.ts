@@ -4,14 +4,25 @@ import { underLock } from "../../core/run/under-lock.ts";
 import { type ClientCertificates, ensureClientCertificates } from "../../state/keys/keys.ts";
 import type { Outcome } from "../../state/result.ts";
 import { BeltError } from "../../util/errors.ts";
+import type { FindingReport } from "../../util/finding.ts";
 import { removePath } from "../../util/fs/files.ts";
 import type { Secret } from "../../util/secret.ts";
 import type { Operator, WantedAccess } from "./operators.ts";
 
+/** Who has access to a cluster now. */
+export interface AccessReview {
+  /** Each with the names of the machines that accept their key. */
+  readonly operators: readonly (Operator & { readonly machines: readonly string[] })[];
+  /** Where machines differ from the record, and what could not be asked. */
+  readonly findings: readonly FindingReport[];
+}
+
 /** The operators' own access: each has an SSH key and a certificate for the engines, both with an expiry date. */
 export interface Access {
-  /** The operators who have access. The cluster's own key is not in the list. */
+  /** The operators who have access, as this folder last knew them. The cluster's own key is not in the list. */
   list(): Promise<readonly Operator[]>;
+  /** Asks the swarm who has access, and each machine whom it accepts. */
+  review(signal: AbortSignal): Promise<AccessReview>;
   /**
    * Adds an operator's key to all machines, and returns everything the operator needs for the cluster, encrypted with the
    * passphrase.
@@ -43,11 +54,12 @@ export function accessOn(context: ClusterContext): Access {
   const machines = context.spec.machines.map(({ name }) => name);
   return {
     list: async () => {
-      const { readOperators } = await import("./operators.ts");
+      const { isActive, readOperators } = await import("./operators.ts");
       const nowMs = context.deps.clock.now();
       const all = await readOperators(context.folder, nowMs);
-      return all.filter(({ ended, until }) => !ended && Date.parse(until) > nowMs);
+      return all.filter((one) => isActive(one, nowMs));
     },
+    review: async (signal) => (await import("./review.ts")).reviewAccess(context, signal),
     give: async (wanted, passphrase, outer) => {
       const { giveAccess } = await import("./change-access.ts");
       let sealed = "";

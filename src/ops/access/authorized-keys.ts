@@ -1,108 +1,116 @@
-import type { ClusterContext } from "../../core/context.ts";
+/** Reads and edits the `authorized_keys` of a machine's login user. */
+import { type Fields, readResult, type Script, scriptSource } from "../../core/hosts/steps/script.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import { operatorComment } from "../../ssh/public-key.ts";
 import { BeltError } from "../../util/errors.ts";
 import { inspecting } from "../../util/read-only.ts";
-import type { Operator } from "./operators.ts";
-import { readOperators } from "./operators.ts";
+import { namePattern } from "../../util/text/names.ts";
+import { never, type Operator, stampOf } from "./operators.ts";
 
-/** The result on one machine. */
-export interface KeysKept {
-  /** Whether the file differs from what it should be, or did before it was written. */
-  readonly differs: boolean;
-  /** Operators whose access ended, but whose key is also in a line that beltkit did not write. */
-  readonly left: readonly string[];
+/** A line that belt wrote for an operator. */
+export interface Grant extends Pick<Operator, "key" | "name" | "until"> {
+  readonly line: string;
 }
 
-/**
- * Updates the authorized keys of a machine's login user: adds these operators until their access expires, and removes those whose
- * access ended. Lines without an operator's mark are left alone. With `look`, nothing is written.
- *
- * @throws BeltError `ssh.*`
- */
-export async function keepKeys(
-  connection: Connection,
-  operators: readonly Operator[],
-  how: "look" | "write",
-  signal: AbortSignal,
-): Promise<KeysKept> {
-  const args = operators.flatMap(({ name, key, until, ended }) => [
-    operatorComment(name),
-    ended ? "" : String(Math.floor(Date.parse(until) / 1000)),
-    key,
-  ]);
-  const run = () => connection.exec(["sh", "-s", "--", how, ...args], { stdin: script, signal });
-  const { code, stdout, stderr } = await (how === "look" ? inspecting(run) : run());
-  if (code !== 0)
-    throw new BeltError(
-      "ssh.command-failed",
-      `${connection.name}: cannot change ~${connection.user}/.ssh/authorized_keys: ${stderr.trim().split("\n").at(-1)}`,
-      { hint: `Check the folder's permissions: belt ssh ${connection.name} -- ls -la .ssh` },
-    );
-  const said = stdout.trim().split("\n");
-  const left = operators.filter(({ name }) => said.includes(`left ${operatorComment(name)}`)).map(({ name }) => name);
-  return { differs: said.includes("differs"), left };
+/** A comment with the last change of an operator that reached a machine. It tells a key that was removed from one that never arrived. */
+export interface Receipt extends Pick<Operator, "ended" | "name"> {
+  readonly at: string;
+  readonly line: string;
 }
 
-/**
- * Takes three arguments for each operator: the mark at the end of the line, the expiry in seconds since the epoch (empty if
- * access ended) and the key. The new file replaces the old one atomically: half a file would lock everyone out. sshd reads times
- * in the host's own time zone, so the host formats them. The order of the lines is no difference, since each folder knows other
- * operators. Source: sshd(8), AUTHORIZED_KEYS FILE FORMAT.
- */
-const script = `set -eu
-export PATH="$PATH:/usr/sbin:/sbin:/usr/bin:/bin"
-marks() { while [ $# -gt 0 ]; do printf ' %s' "$1"; shift 3; done; printf ' '; }
-lines() {
-  while [ $# -gt 0 ]; do
-    [ -z "$2" ] || printf 'expiry-time="%s" %s %s\\n' "$(date -d "@$2" +%Y%m%d%H%M%S)" "$3" "$1"
-    shift 3
-  done
+/** What a machine accepts. */
+export interface AuthorizedKeys {
+  readonly grants: readonly Grant[];
+  readonly receipts: readonly Receipt[];
+  /** All other lines with a key. */
+  readonly others: readonly string[];
 }
-others() { awk -v marks="$(marks "$@")" 'index(marks, " " $NF " ") == 0' "$old"; }
-sorted() { awk NF | LC_ALL=C sort; }
-left() {
-  while [ $# -gt 0 ]; do
-    if [ -z "$2" ] && printf '%s\\n' "$wanted" | grep -qF -- "$3"; then echo "left $1"; fi
-    shift 3
-  done
-}
-main() {
-  how=$1
-  shift
-  file=$HOME/.ssh/authorized_keys old=/dev/null
-  if [ -e "$file" ]; then file=$(readlink -f "$file") old=$file; fi
-  wanted=$(others "$@" && lines "$@")
-  left "$@"
-  if [ "$(printf '%s\\n' "$wanted" | sorted)" = "$(sorted <"$old")" ]; then return; fi
-  echo differs
-  [ "$how" = write ] || return 0
-  umask 077
-  mkdir -p "$HOME/.ssh"
-  new=$file.beltkit
-  trap 'rm -f "$new"' EXIT
-  [ "$old" = /dev/null ] || cp -p "$old" "$new"
-  { [ -z "$wanted" ] || printf '%s\\n' "$wanted"; } >"$new"
-  sync "$new" 2>/dev/null || sync
-  mv -f "$new" "$file"
-  if command -v restorecon >/dev/null 2>&1; then restorecon "$file" || :; fi
-}
-main "$@" </dev/null
-`;
 
-/**
- * Updates the operators' keys on a machine that was created later, or that did not answer when access was given or ended. Does
- * not ask the machine if no operator was ever given access.
- *
- * @returns whether anything was changed.
- */
-export async function letOperatorsIn(
-  { folder, deps, journal }: Pick<ClusterContext, "deps" | "folder" | "journal">,
-  connection: Connection,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const operators = await readOperators(folder, deps.clock.now());
-  if (operators.length === 0 || !(await keepKeys(connection, operators, "look", signal)).differs) return false;
-  await journal.around("grant", connection.name, () => keepKeys(connection, operators, "write", signal));
-  return true;
+/** Lines to remove, and operators to write. */
+export interface KeysEdit {
+  readonly drop: readonly string[];
+  readonly write: readonly Operator[];
 }
+
+/** With this mark, every version of belt removes receipts when it releases a host. */
+const receiptMark = operatorComment("#");
+const grantPattern = new RegExp(`^(?!#)(?:.*\\s)?([a-z0-9@.-]+ AAAA[\\w+/=]+) ${operatorComment("(\\S+)")}\\s*$`);
+const receiptPattern = new RegExp(`^# (\\S+) (granted|ended) ([12]\\d{3}-[\\d:.T-]+Z) ${receiptMark}$`);
+
+/** @throws BeltError `ssh.*` */
+export async function readKeys(connection: Connection, signal: AbortSignal): Promise<AuthorizedKeys> {
+  const fields = await inspecting(() => runAsUser(connection, reading, signal));
+  const [grants, receipts, others]: [Grant[], Receipt[], string[]] = [[], [], []];
+  for (const answer of fields.get("line") ?? []) {
+    const [, seconds, line = ""] = /^(\d*) (.*)$/s.exec(answer) ?? [];
+    const [, key, owner = ""] = grantPattern.exec(line) ?? [];
+    const [, name, state, at = ""] = receiptPattern.exec(line) ?? [];
+    const until = seconds ? new Date(Math.min(Number(seconds) * 1000, Date.parse(never))).toISOString() : never;
+    if (key && namePattern.test(owner)) grants.push({ name: owner, key, until, line });
+    else if (name && new Date(at).toJSON() === at) receipts.push({ name, ended: state === "ended", at, line });
+    else if (/^\s*[^#\s]/.test(line)) others.push(line);
+  }
+  return { grants, receipts, others };
+}
+
+/** @throws BeltError `ssh.*` */
+export async function editKeys(connection: Connection, { drop, write }: KeysEdit, signal: AbortSignal): Promise<void> {
+  const added = write.flatMap((one) => {
+    const expiry = one.until === never ? "" : String(Math.floor(Date.parse(one.until) / 1000));
+    const receipt = ["", `# ${one.name} ${one.ended ? "ended" : "granted"} ${stampOf(one)} ${receiptMark}`];
+    return one.ended ? receipt : [...receipt, expiry, `${one.key} ${operatorComment(one.name)}`];
+  });
+  await runAsUser(connection, { ...editing, args: [String(drop.length), ...drop, ...added] }, signal);
+}
+
+/** Root may have no rights in a home on NFS. */
+async function runAsUser(connection: Connection, script: Script, signal: AbortSignal): Promise<Fields> {
+  const argv = ["sh", "-s", "--", ...(script.args ?? [])];
+  const { code, fields, output } = readResult(await connection.exec(argv, { stdin: scriptSource(script), signal }));
+  if (code === 0) return fields;
+  const { name, user } = connection;
+  throw new BeltError(
+    "ssh.command-failed",
+    `${name}: cannot ${script.title} of ${user}: ${output.split("\n").at(-1)}`,
+    {
+      hint: `Check the folder's permissions: belt ssh ${name} -- ls -la .ssh`,
+    },
+  );
+}
+
+/** Reports each line after its expiry, in seconds since the epoch. sshd reads times in the host's own zone, so the host converts them. */
+const reading: Script = {
+  title: "read the authorized keys",
+  text: `file=$HOME/.ssh/authorized_keys
+[ -e "$file" ] || return 0
+while IFS= read -r line || [ -n "$line" ]; do
+  expiry=
+  case $line in 'expiry-time="'??????????????'" '*)
+    expiry=$(date +%s -d "$(printf %s "$line" | sed -E 's/^.{13}(....)(..)(..)(..)(..)(..).*/\\1-\\2-\\3 \\4:\\5:\\6/')") ;;
+  esac
+  say line "$expiry $line"
+done <"$file"`,
+};
+
+/** Takes the number of lines to drop, those lines, then each new line after its expiry. The file is replaced at once: half of it would lock everyone out. */
+const editing: Script = {
+  title: "change the authorized keys",
+  text: `set -eu
+umask 077
+mkdir -p "$HOME/.ssh"
+file=$(readlink -f "$HOME/.ssh/authorized_keys") count=$1
+shift
+new=$file.beltkit old=/dev/null
+trap 'rm -f "$new"' EXIT
+if [ -e "$file" ]; then old=$file; cp -p "$old" "$new"; fi
+awk -v n="$count" 'BEGIN { while (n) drop[ARGV[n--]]; ARGC = 1 } !($0 in drop)' "$@" <"$old" >"$new"
+shift "$count"
+while [ $# -gt 0 ]; do
+  if [ -n "$1" ]; then expiry=$(date -d "@$1" +%Y%m%d%H%M%S); printf 'expiry-time="%s" ' "$expiry"; fi
+  printf '%s\\n' "$2"
+  shift 2
+done >>"$new"
+sync "$new" 2>/dev/null || sync
+mv -f "$new" "$file"
+if command -v restorecon >/dev/null 2>&1; then restorecon "$file" || :; fi`,
+};

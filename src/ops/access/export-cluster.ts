@@ -1,4 +1,5 @@
 import path from "node:path";
+import { type AppliedKeys, appliedKeys, isPersonal } from "../../core/applied-keys.ts";
 import { type ClusterContext, emit } from "../../core/context.ts";
 import { copiedFrom, readSpecText } from "../../core/load-spec.ts";
 import { placeOf } from "../../core/plugins/registry-for.ts";
@@ -124,6 +125,7 @@ async function bundleWith(context: Exporting, credentials: Credentials): Promise
   const activeNode = await readTextIfThere(folder.activeNode);
   const takenHosts = await readTextIfThere(takenHostsFile(folder));
   const revision = await readTextIfThere(folder.revision);
+  const { entries } = await appliedKeys(context);
   const { history, pending } = await context.keyring.rotations();
   const isRotated = history.ssh !== undefined || history.ca !== undefined || keys["ssh-former"] !== undefined;
   // An operator's own key finishes no rotation.
@@ -143,7 +145,8 @@ async function bundleWith(context: Exporting, credentials: Credentials): Promise
     knownHosts: (await readTextIfThere(folder.knownHosts)) ?? "",
     ...(activeNode === undefined ? {} : { activeNode }),
     ...(takenHosts === undefined ? {} : { takenHosts }),
-    operatorKeys: await operatorKeys(context),
+    operatorKeys: await operatorKeys(context, entries),
+    appliedKeys: entries,
     images: Object.fromEntries([...images].map(([provider, { image }]) => [provider, image])),
     defaults: Object.fromEntries(defaults),
     ...(engine && { engine }),
@@ -177,17 +180,18 @@ async function copiedFiles(context: Exporting, names: readonly string[]): Promis
  *
  * @throws BeltError `usage.invalid` for a file that contains anything else: it is not exported.
  */
-async function operatorKeys(context: Exporting): Promise<Bundle["operatorKeys"]> {
+async function operatorKeys(context: Exporting, applied: AppliedKeys["entries"]): Promise<Bundle["operatorKeys"]> {
   const { spec, deps } = context;
   const from = folderOf(context);
   const found = await Promise.all(
     spec.ssh.authorizedKeys.map(async (name, index) => {
       const file = path.resolve(from, name.replace(/^~(?=\/)/, deps.homeFolder));
       if (isKeyItself(name)) return [];
-      const keys =
-        (await kindOf(file)) === undefined
-          ? await context.operatorsKeys().catch(() => []) // a watcher has the keys without their files
-          : await readPublicKeys([name], { homeFolder: deps.homeFolder, folder: from });
+      const isMissing = (await kindOf(file)) === undefined;
+      const here = isMissing
+        ? await context.operatorsKeys().catch(() => []) // a watcher has the keys without their files
+        : await readPublicKeys([name], { homeFolder: deps.homeFolder, folder: from });
+      const keys = (isMissing || isPersonal(name)) && applied[name]?.length ? applied[name] : here;
       return keys.length === 0 ? [] : [{ index, text: keys.map((key) => `${key}\n`).join("") }];
     }),
   );

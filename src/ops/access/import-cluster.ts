@@ -1,7 +1,9 @@
 import path from "node:path";
 import type { ClusterSpec } from "../../config/types.ts";
+import { type AppliedKeys, keysByEntry, writeAppliedKeys } from "../../core/applied-keys.ts";
 import { importedCopy } from "../../core/load-spec.ts";
 import { paramsOf } from "../../core/variables.ts";
+import { isKeyItself } from "../../ssh/keys.ts";
 import { fingerprint, parsePublicKey } from "../../ssh/public-key.ts";
 import { recordAttached } from "../../state/attach-machine.ts";
 import { type Bundle, parseBundle } from "../../state/bundle.ts";
@@ -37,7 +39,15 @@ import {
 import { linkOnce } from "../../util/fs/host-files.ts";
 import { randomHex } from "../../util/random.ts";
 import type { Secret } from "../../util/secret.ts";
-import { lackingValues, operatorKeyFile, outlineIn, type PlacedFile, placeFile, skeletonOf } from "./read-bundle.ts";
+import {
+  fileOf,
+  lackingValues,
+  operatorKeyFile,
+  outlineIn,
+  type PlacedFile,
+  placeFile,
+  skeletonOf,
+} from "./read-bundle.ts";
 import { hasNewerKeys, renewKeys, writeKeys } from "./renew-keys.ts";
 
 /** The imported cluster, and the path of its cluster file. */
@@ -181,6 +191,7 @@ async function unpack(
     await writeFileAtomic(path.join(folder.path, operatorKeyFile(index)), key, 0o644);
   for (const [name, content] of files)
     await writeFileAtomic(path.join(folder.path, importedCopy(name)), content, 0o600);
+  await writeAppliedKeys(folder, { entries: await appliedIn(bundle, folder, deps), ended: {}, isImported: true });
   const journal = await openJournal(journalFile(folder.journal), deps.clock);
   await journal.record({ kind: "cluster", version: journalVersion, id: bundle.id, name: bundle.name });
   if (bundle.given) await journal.record({ kind: "given", ...given, sets: [...given.sets], hidden: [...given.hidden] });
@@ -195,6 +206,18 @@ async function unpack(
   }
   if (bundle.swarmId !== undefined) await journal.record({ kind: "swarm", swarmId: bundle.swarmId });
   if (described) await journal.record(described);
+}
+
+/** The keys of a bundle's `ssh.authorizedKeys`. One of an earlier version has only the files that it names. */
+async function appliedIn(bundle: Bundle, folder: ClusterFolder, deps: Dependencies): Promise<AppliedKeys["entries"]> {
+  if (bundle.appliedKeys) return bundle.appliedKeys;
+  const { publicKeys } = outlineIn(fileOf(bundle), deps.env);
+  const placeOf = (entry: string, index: number): string => (isKeyItself(entry) ? entry : operatorKeyFile(index));
+  const read = await keysByEntry(
+    { deps, folder, source: { kind: "file", path: folder.ownFile } },
+    publicKeys.map(placeOf),
+  );
+  return Object.fromEntries(publicKeys.map((entry, index) => [entry, read[placeOf(entry, index)] ?? []]));
 }
 
 /** The path of the operator's own private key, if the bundle has only the public one. @throws BeltError `usage.invalid` */

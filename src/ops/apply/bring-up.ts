@@ -20,7 +20,7 @@ import { noteReached } from "../../state/attach-machine.ts";
 import type { ExpectedNode } from "../../swarm/join/verify.ts";
 import { Mutex, mapBounded } from "../../util/async/concurrency.ts";
 import { findingLine } from "../../util/finding.ts";
-import { letOperatorsIn } from "../access/authorized-keys.ts";
+import { keepAccess } from "../access/keep-access.ts";
 import { LateImages } from "../images/late-images.ts";
 import { EarlierNodes } from "../membership/earlier-nodes.ts";
 import { guardNewManagers } from "../membership/engine-guard.ts";
@@ -77,6 +77,7 @@ export async function bringUp(
     tasks.flatMap(({ name, existed }) => (existed ? name : [])),
     signal,
   );
+  const isNewSwarm = context.journal.state.swarmId === undefined;
   const { lacking } = context.journal.state; // machines that an earlier change left unhealthy go first, even managers
   const early = tasks.filter(
     (task) => task.existed && (task.node?.role === "worker" || (task.node && lacking.has(task.name))),
@@ -130,6 +131,9 @@ export async function bringUp(
     }
   });
   signal.throwIfAborted();
+  const names = new Set(tasks.map(({ name }) => name));
+  const fresh = new Set(tasks.flatMap(({ name, existed }) => (existed ? [] : name)));
+  await keepAccess(context, { names, fresh, results, isNewSwarm }, signal);
   const done = settled.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
   return {
     machines: done.map(({ machine }) => machine),
@@ -269,8 +273,7 @@ async function reachBooting(
   };
   const reached = await ownHostKey(context, { session, triesLogin }, signal);
   if (context.spec.watch) await context.knownHosts.pinFor(machine.name, machine.id, reached.session.connection.hostKey);
-  const changed = await letOperatorsIn(context, reached.session.connection, signal);
-  return changed ? { ...reached, effect: "changed" } : reached;
+  return reached;
 }
 
 interface BootstrapTarget extends Pick<HostAtWork, "session" | "before" | "canRecover"> {

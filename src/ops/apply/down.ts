@@ -89,6 +89,7 @@ async function forget({ folder, home, spec, journal, deps }: ClusterContext): Pr
     folder.revision,
     folder.log,
     folder.operators,
+    folder.appliedKeys,
     folder.providers,
     folder.reserve,
   ])

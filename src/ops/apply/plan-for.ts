@@ -24,9 +24,9 @@ import { isMember } from "../../swarm/members.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
 import { advice, belt, type Finding, type FindingReport, problem, reportOf, warning } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
+import { planAccess } from "../access/plan-access.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
 import { overlayWarnings } from "../membership/engine-guard.ts";
-import { changedKeys } from "./changed-keys.ts";
 import { driftWithFileSystems } from "./file-systems.ts";
 import { lossIn } from "./lost-data.ts";
 import { blockersOf } from "./preflight.ts";
@@ -82,11 +82,12 @@ export async function planFor(
   const proposal = propose(spec, observed, { only });
   // A key file that cannot be read is a fault of the cluster file, and fails the plan too.
   if (namesWith(proposal.changes, "create", "replace").size > 0) await context.operatorsKeys();
-  const [blockers, { engine, warnings }, ahead, closed] = await Promise.all([
+  const [blockers, { engine, warnings }, ahead, closed, access] = await Promise.all([
     blockersOf({ ...proposal, context, approval, namesakes: alike }, signal),
     planEngines(context, observed, signal),
     shortagesAhead(context, { ...proposal, copyVolumes: approval.copyVolumes }, signal),
     closedAhead(context, proposal, signal),
+    planAccess(context, { ...proposal, only }, signal),
   ]);
   const refusals = blockers.flatMap((blocker) => asRequirement(spec, blocker));
   const loss = await lossIn(context, proposal, signal);
@@ -100,7 +101,7 @@ export async function planFor(
     ...(await unpriced(context, proposal, signal)),
     ...(await unpublished(context, seen, signal)),
     ...evenManagers(context, seen),
-    ...changedKeys(context, seen),
+    ...access.findings,
     ...(await unreserved(context, seen, signal)),
     ...(loss ? [warning("data.stranded", "data", loss.message, `afterwards: ${loss.command}`)] : []),
     ...(await strandedAhead(context, proposal, loss?.services ?? [], signal)),
@@ -112,6 +113,7 @@ export async function planFor(
         (one): Change => (closed.length > 0 && one.action === "firewall" ? { ...one, risk: "cuts-traffic" } : one),
       ),
       ...repairsBeyond(proposal, engines.repairs),
+      ...access.changes,
     ]),
     ...(only && { only }),
     ...(blockers.length > 0 && { blockers }),

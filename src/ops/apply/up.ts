@@ -21,6 +21,8 @@ import { isTransient } from "../../swarm/managers.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
+import { recordFileEdits } from "../access/file-keys.ts";
+import { editsKeys } from "../access/plan-access.ts";
 import { learnSwarm } from "../membership/swarm-settings.ts";
 import { wayBackAfter } from "../rollout/history.ts";
 import { diagnoseFailures } from "./diagnose-failures.ts";
@@ -41,6 +43,8 @@ interface UpOptions extends Approval, Selection, Saving {
   readonly recent?: RecentReads | undefined;
   /** Whether services wait for data that was lost with a machine. A watcher and a restore see to that themselves. */
   readonly guardsLostData?: boolean;
+  /** Whether edits of `ssh.authorizedKeys` are applied. A watcher's folder has none. */
+  readonly appliesKeys?: boolean;
 }
 
 /**
@@ -63,7 +67,7 @@ export async function up(context: ClusterContext, options: UpOptions, signal: Ab
 /** Does the work of {@link up} as a part of another command. Resolves with the machines that were brought up. */
 export async function applyFile(
   context: ClusterContext,
-  { only, onlyAdds, recent, save, guardsLostData, ...approval }: UpOptions,
+  { only, onlyAdds, recent, save: saveFile, guardsLostData, appliesKeys, ...approval }: UpOptions,
   results: RunResults,
   signal: AbortSignal,
 ): Promise<readonly Machine[]> {
@@ -75,6 +79,11 @@ export async function applyFile(
   await requireAuthority(context, proposal, !only && !onlyAdds);
   const loss = guardsLostData ? await lossIn(context, proposal, signal) : undefined;
   await loss?.halt();
+  const save = async (): Promise<void> => {
+    await saveFile();
+    const { nodes, swarmKnown } = proposal.observed;
+    if (appliesKeys && editsKeys({ only })) await recordFileEdits(context, nodes !== undefined || !swarmKnown);
+  };
   const { running } = await execute(context, proposal, { approval, results, readings, only, save }, signal);
   if (loss) emit(context, { event: "note", message: `${loss.message}. To go on: ${loss.command}` });
   return running;

@@ -8,6 +8,7 @@ import { mustRunScript } from "../../core/hosts/steps/script.ts";
 import { watcherFiles } from "../../core/hosts/watcher-files.ts";
 import { machinesIn } from "../../core/observe/observed.ts";
 import { type OpenSwarm, openSwarm } from "../../core/observe/open-swarm.ts";
+import { fingerprintOf } from "../../ssh/public-key.ts";
 import type { Backup } from "../../state/bundle.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { isPushedReference } from "../../swarm/image-reference.ts";
@@ -20,7 +21,7 @@ import { isBeltError } from "../../util/errors.ts";
 import { belt } from "../../util/finding.ts";
 import { readTextIfThere } from "../../util/fs/files.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import { readOperators } from "../access/operators.ts";
+import { endLostAccess } from "../access/change-access.ts";
 import { pushedTo } from "../images/pushed-label.ts";
 import { neededBy } from "../images/relay.ts";
 
@@ -111,18 +112,21 @@ async function lostWatchers(
   });
 }
 
-async function outdatedFiles({ id, folder, deps }: ClusterContext, backup: Backup): Promise<readonly string[]> {
+async function outdatedFiles({ id, folder }: ClusterContext, backup: Backup): Promise<readonly string[]> {
   const hostKeys = (await readTextIfThere(folder.knownHosts))?.match(/AAAA\S+/g) ?? [];
   if (id !== backup.id || hostKeys.every((key) => backup.knownHosts.includes(key))) return [];
-  const nowMs = deps.clock.now();
-  const operators = (await readOperators(folder, nowMs)).filter(
-    ({ ended, until }) => !ended && Date.parse(until) > nowMs,
-  );
   return [
-    ...operators.map(({ name, until }) => {
-      const days = String(Math.ceil((Date.parse(until) - nowMs) / 86_400_000));
-      return `The access file of ${name} lacks the new machines. To make a new one: ${belt("access add", name, "--days", days, "--overwrite")}`;
-    }),
     `Exports from before the restore lack the new machines. To make a new one: ${belt("export", `${backup.name}-restored.age`)}`,
   ];
+}
+
+/** Ends the access that only the backup vouches for. Returns a sentence for each operator, and one for the keys of its cluster file. */
+export async function endLostOperators(context: ClusterContext, signal: AbortSignal): Promise<readonly string[]> {
+  const lost = (await endLostAccess(context, signal)).map(({ name, until }) => {
+    const days = String(Math.min(3650, Math.ceil((Date.parse(until) - context.deps.clock.now()) / 86_400_000)));
+    return `The access file of ${name} no longer works, since that access may have ended after the backup. To give it again: ${belt("access add", name, "--days", days, "--overwrite")}`;
+  });
+  const keys = (await context.authorizedKeys().catch(() => [])).slice(1).map(fingerprintOf).join(", ");
+  const ofFile = `New machines accept the keys of ssh.authorizedKeys: ${keys}. If one was removed after the backup, remove it again, and run: ${belt("up")}`;
+  return keys ? [...lost, ofFile] : lost;
 }

@@ -44,7 +44,7 @@ import { requireManagers } from "../recovery/plan.ts";
 import { probeManager, type Watching, watchSwarm } from "../recovery/watch-swarm.ts";
 import { upgradeSender } from "../rollout/packages.ts";
 import { reportFailing } from "./after-restore.ts";
-import { alsoGone } from "./also-gone.ts";
+import { alsoGone, endLostOperators } from "./also-gone.ts";
 import { followPins } from "./follow-pins.ts";
 import { managersOf, noManagerLeft, possibleHolders } from "./managers.ts";
 import { askMachines, haltWithoutData, mayHaveVolumeBackups, startWithData } from "./missing-data.ts";
@@ -182,6 +182,7 @@ async function bringUpRest(
   const { id: swarmId, root } = await managers.swarm.inspect(signal);
   await followRotations(context, { manager: managers, backup }, signal);
   await reportKeys(context, { manager: managers, backup }, signal);
+  const ofAccess = await endLostOperators(context, signal);
   const swarm = {
     manager,
     swarmId,
@@ -221,7 +222,7 @@ async function bringUpRest(
   return {
     ...conclude(context, end, members, again),
     failing,
-    gone,
+    gone: [...gone, ...ofAccess],
     ...(data?.next && { waiting: { services: data.waiting, command: data.next } }),
   };
 }

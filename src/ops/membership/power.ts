@@ -18,6 +18,7 @@ import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
+import { keepAccess } from "../access/keep-access.ts";
 import { bringBack } from "../drain/bring-back.ts";
 import { guardStop } from "../drain/data-guard.ts";
 import { type Holds, holdServices, releaseReturned } from "../drain/held-services.ts";
@@ -140,6 +141,7 @@ export async function powerAll(
   else await change();
   signal.throwIfAborted();
   if (action === "start" && hasQuorum && results.failures.length === 0) await undrain(context, observed.nodes, signal);
+  if (action === "start") await keepAccess(context, { names: new Set(names), results }, signal);
   await noteCertificates(context, certified, signal);
   const { failed } = results;
   await context.journal.closeOpen(

@@ -19,7 +19,7 @@ import { pathExists } from "../../util/fs/host-files.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames, subject } from "../../util/ranges/ranges.ts";
 import { pemBlocks } from "../../util/text/pem.ts";
-import { isOurs } from "../access/change-access.ts";
+import { isOurs } from "../access/survey.ts";
 import { guardVolumes } from "../drain/data-guard.ts";
 import { endInterrupted } from "../drain/move-tasks.ts";
 import { type Certified, noteCertificates } from "../membership/reach-again.ts";

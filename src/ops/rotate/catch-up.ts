@@ -6,7 +6,9 @@ import type { Machine } from "../../providers/provider.ts";
 import { type Pending, pendingOf, withPending } from "../../state/keys/rotations.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
-import { letOperatorsIn } from "../access/authorized-keys.ts";
+import { applyTo } from "../access/keep-access.ts";
+import { knownOperators } from "../access/operators.ts";
+import { keysOn } from "../access/survey.ts";
 import { addKey, endLoginsOn, removeFormerKeys } from "./machine-key.ts";
 import { maxAtOnce } from "./ssh-key.ts";
 import { handOver } from "./watchers.ts";
@@ -50,7 +52,11 @@ async function replaceKey(
   { logins }: Pending,
   signal: AbortSignal,
 ): Promise<void> {
-  await letOperatorsIn(context, await context.sessions.connect(machine, answerDeadlineMs, signal), signal);
+  const operators = (await knownOperators(context)).operators.filter(({ ended }) => ended);
+  if (operators.length > 0) {
+    const keys = await keysOn(context, machine, { operators, ms: answerDeadlineMs }, signal);
+    await applyTo(context, { ...keys, machine }, operators, signal);
+  }
   const { current, former } = await context.keyring.ssh();
   if (former.length > 0) {
     await addKey(context, machine, current, signal);

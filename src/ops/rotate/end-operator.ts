@@ -4,7 +4,8 @@ import type { Machine } from "../../providers/provider.ts";
 import { fingerprintOf } from "../../ssh/public-key.ts";
 import { withPending } from "../../state/keys/rotations.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
-import { isOurs, keepOn, markEnded } from "../access/change-access.ts";
+import { keepOn, markEnded } from "../access/change-access.ts";
+import { isOurs } from "../access/survey.ts";
 import { onMachine } from "./key-rotation.ts";
 import { maxAtOnce } from "./ssh-key.ts";
 
@@ -19,7 +20,7 @@ export async function endOperator(
   signal: AbortSignal,
 ): Promise<void> {
   const machines = all.machines.filter(isOurs);
-  const operator = await markEnded(context, name);
+  const { operator } = await markEnded(context, name, signal);
   const keys = [operator.key, ...(operator.earlierKeys ?? [])].map(fingerprintOf);
   await context.keyring.update((before) =>
     withPending(before, machines, ({ logins = [] }) => ({ logins: [...new Set([...logins, ...keys])] })),

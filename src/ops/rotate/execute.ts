@@ -12,7 +12,7 @@ import { readTextIfThere } from "../../util/fs/files.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { pemBlocks } from "../../util/text/pem.ts";
-import { readOperators } from "../access/operators.ts";
+import { knownOperators } from "../access/operators.ts";
 import { endOperator } from "./end-operator.ts";
 import type { Intended, Stepping } from "./key-rotation.ts";
 import { planRotation } from "./plan-rotation.ts";
@@ -70,10 +70,12 @@ export async function executeRotation(
 }
 
 /** The operators whose certificates are older than the newest CA. */
-async function outdatedOperators({ folder, deps }: ClusterContext): Promise<readonly string[]> {
-  const madeMs = createdMs(pemBlocks((await readTextIfThere(authorityFile(folder))) ?? "").at(-1) ?? "") ?? 0;
-  const all = await readOperators(folder, deps.clock.now());
-  return all.flatMap(({ name, since, ended }) => (!ended && Date.parse(since) < madeMs ? name : []));
+async function outdatedOperators(context: ClusterContext): Promise<readonly string[]> {
+  const madeMs = createdMs(pemBlocks((await readTextIfThere(authorityFile(context.folder))) ?? "").at(-1) ?? "") ?? 0;
+  const { operators } = await knownOperators(context);
+  return operators.flatMap(({ name, since, ended, source }) =>
+    !ended && !source && Date.parse(since) < madeMs ? name : [],
+  );
 }
 
 function phaseOf(key: KeyKind): Phase {

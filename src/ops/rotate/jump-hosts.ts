@@ -10,7 +10,7 @@ import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { ProcessResult } from "../../util/process/processes.ts";
 import { visibleLine } from "../../util/text/visible.ts";
-import { type KeyEdit, ownEditScript } from "./key-lines.ts";
+import { type KeyEdit, ownEditScript } from "../access/key-lines.ts";
 
 const answerMs = 60_000;
 

@@ -6,7 +6,7 @@ import type { Connection } from "../../ssh/connection.ts";
 import { fingerprintOf } from "../../ssh/public-key.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
-import { editKeyLines } from "./key-lines.ts";
+import { editKeyLines } from "../access/key-lines.ts";
 import { endLogins } from "./logins.ts";
 
 /** Authorizes a key wherever one of the cluster's earlier keys is. @throws BeltError `ssh.*`, `machine.stopped` */

@@ -47,7 +47,7 @@ export async function planRotation(
       hint: "Create them: belt up",
     });
   await requireSshKey(context.folder, spec.name);
-  if (request.operator !== undefined) await findOperator(context, request.operator);
+  if (request.operator !== undefined) await findOperator(context, request.operator, signal);
   const command = commandOf(request);
   const { underWay, history } = await keyring.rotations();
   const earlier = underWay[command];

@@ -12,7 +12,7 @@ import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames, subject } from "../../util/ranges/ranges.ts";
-import { isOurs } from "../access/change-access.ts";
+import { isOurs } from "../access/survey.ts";
 import { editOnJumpHost, jumpHostsWithKey } from "./jump-hosts.ts";
 import { type KeyRotation, noteReplaced, onMachine, requireOwner, type Stepping } from "./key-rotation.ts";
 import { addKey, endLoginsOn, removeFormerKeys } from "./machine-key.ts";

@@ -39,6 +39,8 @@ export interface ClusterFolder {
   readonly log: string;
   /** The operators with their own access. */
   readonly operators: string;
+  /** The keys of `ssh.authorizedKeys` as they were last applied from here. */
+  readonly appliedKeys: string;
   /** The providers' own data, one folder each. */
   readonly providers: string;
 }
@@ -99,6 +101,7 @@ export function clusterFolder(home: Home, name: string): ClusterFolder {
     alerts: path.join(folder, "alerts"),
     activeNode: path.join(folder, "active-node"),
     operators: path.join(folder, "operators.json"),
+    appliedKeys: path.join(folder, "applied-keys.json"),
     providers: path.join(folder, "providers"),
   };
 }

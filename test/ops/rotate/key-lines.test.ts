@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { lstat, mkdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { ownEditScript } from "../../../src/ops/rotate/key-lines.ts";
+import { ownEditScript } from "../../../src/ops/access/key-lines.ts";
 import { generateKeyPair, keyPairsIn } from "../../../src/ssh/keys.ts";
 import { temporaryFolder } from "../../support/temporary.ts";
 

@@ -71,7 +71,8 @@ function withKeysAndFiles(folder: string, connection: Connection): Connection {
         changeMachine(folder, name, ({ machine }) => ({ machine: { ...machine, hostKey } }));
         return said(`belt.served=${hostKey}\n`);
       }
-      if (!script.includes("expiry-time=")) return await connection.exec(argv, options);
+      // The releases' script for operators' keys.
+      if (!script.includes("echo differs")) return await connection.exec(argv, options);
       const [, , , how, ...operators] = argv;
       const wanted = operators.filter((_, index) => index % 3 === 2 && operators[index - 1] !== "");
       const differs = String(readWorld(folder).machines[name]?.authorizedKeys) !== String(wanted);

@@ -72,7 +72,7 @@ export async function openCloudRig(program: Program, provider: string, from?: Cl
     await clock.advance(from.atMs - startMs);
     for (const machine of from.started) await behind.hosts.start(machine, undefined);
     loadState(cloud, from.cloud);
-    changeWorld(folder, () => from.world);
+    changeWorld(folder, () => withOperatorsLines(from));
     writeFiles(project, from.files);
   }
   const parts = { run: runProcess, providers: program.providers, connect: behind.connect };
@@ -106,4 +106,18 @@ export async function openCloudRig(program: Program, provider: string, from?: Cl
     }),
     [Symbol.asyncDispose]: () => opened.disposeAsync(),
   };
+}
+
+/** Recordings have only the key of each operator. These are the whole lines that the releases write. */
+function withOperatorsLines({ world, files }: CloudFixture): CloudFixture["world"] {
+  const { operators = [] } = JSON.parse(files[".belt/shop/operators.json"]?.text ?? "{}");
+  const lineOf = (key: string): string => {
+    const { name, until } = operators.find((one) => one.key === key) ?? {};
+    return name ? `expiry-time="${until.replace(/\D/g, "").slice(0, 14)}" ${key} belt-access:${name}` : key;
+  };
+  const machines = Object.entries(world.machines).map(([name, one]) => [
+    name,
+    { ...one, authorizedKeys: one.authorizedKeys.map(lineOf) },
+  ]);
+  return { ...world, machines: Object.fromEntries(machines) };
 }

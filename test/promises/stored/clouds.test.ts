@@ -113,7 +113,10 @@ describe.each(Object.keys(fakeClouds))("a cluster on %s", (provider) => {
     if ("anna.age" in fixture.files)
       it("has its operator, whose own bundle opens and whose access ends", async () => {
         await using rig = await open();
-        const keys = () => Object.values(rig.world().machines).map(({ authorizedKeys }) => authorizedKeys.length);
+        const keys = () =>
+          Object.values(rig.world().machines).map(
+            ({ authorizedKeys }) => authorizedKeys.filter((line) => !line.startsWith("#")).length,
+          );
         expect(await rig.belt("access", "ls")).toMatch(/^anna /m);
         await rig.elsewhere("import", rig.at("anna.age"));
         expect(await listed(rig.elsewhere)).toMatchObject(fixture.listed);

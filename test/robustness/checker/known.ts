@@ -1,5 +1,4 @@
 import type { Entry, History } from "./history.ts";
-import { attempted, succeeded } from "./model.ts";
 import type { Violation } from "./rules.ts";
 
 interface KnownFault {
@@ -11,16 +10,7 @@ interface KnownFault {
 }
 
 /** Faults of belt that are not fixed yet. A run names them and goes on. The fix of a fault deletes its item. */
-const knownFaults: readonly KnownFault[] = [
-  {
-    name: "each folder has its own list of operators",
-    what: /logs in, although|has access, and is refused|up changed .*authorized_keys/,
-    when: (_, past) => {
-      const since = past.slice(past.findIndex((one) => succeeded(one, /^export/)));
-      return since.some((one) => attempted(one, /^access/)) && since.some(({ step }) => step.folder);
-    },
-  },
-];
+const knownFaults: readonly KnownFault[] = [];
 
 export function knownAs({ what, index }: Violation, history: History): string | undefined {
   const past = history.entries.slice(0, index + 1);

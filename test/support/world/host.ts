@@ -18,7 +18,7 @@ import { containerRecords } from "../swarm/endings.ts";
 import { archiveScript, engineOn } from "./archives.ts";
 import { throwawayEngine, worldEngine } from "./engine.ts";
 import { examinationScript } from "./examination.ts";
-import { acceptedKey, keyScript } from "./keys.ts";
+import { acceptedKey, keyScript, loginScript } from "./keys.ts";
 import { type Around, changeWorld, countLook, engines, handled, readWorld, type WorldMachine } from "./state.ts";
 import { filesOn, volumesOn } from "./storage.ts";
 import { changeMachine, makeCopy, placeCopy, sendCopy } from "./swarm-copies.ts";
@@ -52,8 +52,12 @@ export function worldConnect(folder: string, around: Around = { now: Date.now })
         exec: async (argv, options) => {
           await options.beforeInput?.();
           const isRoot = target.user === "root" || options.sudo || argv[0] === "sudo";
-          return await handled(folder, around, `exec ${name}`, () =>
-            isRoot ? run(folder, name, argv, options) : denied,
+          return await handled(
+            folder,
+            around,
+            `exec ${name}`,
+            () =>
+              loginScript(folder, name, argv, options.stdin) ?? (isRoot ? run(folder, name, argv, options) : denied),
           );
         },
         writeFile: (_, content) =>

@@ -1,12 +1,16 @@
+import { spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
 import { authorityFile } from "../../../src/core/hosts/steps/paths.ts";
-import type { Target } from "../../../src/ssh/connection.ts";
+import type { ExecResult, Target } from "../../../src/ssh/connection.ts";
 import { keyPairsIn } from "../../../src/ssh/keys.ts";
 import { BeltError } from "../../../src/util/errors.ts";
 import { readWorld, type WorldMachine } from "./state.ts";
 import { changeMachine } from "./swarm-copies.ts";
 import { appliedOn } from "./uploads.ts";
 
-const blobOf = (line: string): string | undefined => line.split(" ")[1];
+const blobOf = (line: string): string | undefined => /AAAA\S+/.exec(line)?.[0];
 
 /** The position of the first offered key that a machine knows. Until a rotation has edited its keys, it lets everyone in. */
 export function acceptedKey({ authorizedKeys, checksKeys }: WorldMachine, target: Target): number {
@@ -52,4 +56,25 @@ export function keyScript(
     default:
       return undefined;
   }
+}
+
+/** Runs a script for the login user's authorized keys in a real shell; `undefined` for other scripts. */
+export function loginScript(
+  folder: string,
+  name: string,
+  argv: readonly string[],
+  input: unknown,
+): ExecResult | undefined {
+  if (typeof input !== "string" || !/^# beltkit: \w+ the authorized keys\n/.test(input)) return undefined;
+  const home = mkdtempSync(path.join(tmpdir(), "belt-login-"));
+  const file = path.join(home, ".ssh/authorized_keys");
+  const before = readWorld(folder).machines[name]?.authorizedKeys.join("\n") ?? "";
+  mkdirSync(path.dirname(file));
+  writeFileSync(file, before);
+  const env = { HOME: home, TZ: "UTC", PATH: "/usr/bin:/bin" };
+  const { status, stdout, stderr } = spawnSync("sh", argv.slice(1), { env, input, encoding: "utf8" });
+  const after = readFileSync(file, "utf8");
+  rmSync(home, { recursive: true });
+  if (after !== before) changeMachine(folder, name, () => ({ authorizedKeys: after.trimEnd().split("\n") }));
+  return { code: status ?? 1, stdout, stderr };
 }

@@ -1,6 +1,8 @@
 import type { Cluster } from "../../../api/types.ts";
 import type { Operator } from "../../../ops/access/operators.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { findingLine } from "../../../util/finding.ts";
+import { compressNames } from "../../../util/ranges/ranges.ts";
 import { allowDataLoss, dryRun } from "../../arguments/options.ts";
 import { firstArgument, readNamedFile } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
@@ -53,20 +55,28 @@ export const accessAdd: CliCommand = {
 export const accessLs: CliCommand = {
   usage: "",
   details:
-    "Lists operators who were given access from this folder. The cluster's own key, which belt export includes, belongs to no operator.",
+    "Lists the operators in the cluster's record, and asks each machine whom it accepts: differences are named on stderr. The cluster's own key, which belt export includes, belongs to no operator.",
   examples: [["belt access ls", "Who, since when, and until when"]],
   json: "document",
   run: async (_call, context) => {
     await using cluster = await openCluster(context);
-    const operators = await cluster.access.list();
-    const rows = operators.map(({ name, since, until, key }) => [name, since.slice(0, 10), until.slice(0, 10), key]);
+    const { operators, findings } = await cluster.access.review(context.signal);
+    const rows = operators.map(({ name, since, until, key, source, machines }) => [
+      name,
+      Date.parse(since) === 0 ? "unknown" : since.slice(0, 10),
+      source ? "-" : until.slice(0, 10),
+      key,
+      compressNames(machines) || "-",
+    ]);
     if (context.globals.json)
       printJson(context, {
         cluster: cluster.name,
-        operators: operators.map(({ ended: _, earlierKeys: __, ...operator }) => operator),
+        operators: operators.map(({ ended: _, earlierKeys: __, changedAt: ___, ...operator }) => operator),
+        findings,
       });
-    else if (rows.length > 0) printTable(context, ["NAME", "SINCE", "UNTIL", "KEY"], rows);
+    else if (rows.length > 0) printTable(context, ["NAME", "SINCE", "UNTIL", "KEY", "ACCEPTED ON"], rows);
     else printText(context, `No operator has their own access to ${cluster.name}.\n`);
+    if (!context.globals.json) for (const one of findings) say(context, findingLine(one));
   },
 };
 
@@ -74,7 +84,7 @@ export const accessLs: CliCommand = {
 export const accessRm: CliCommand = {
   usage: "<name>",
   details:
-    "Removes the key from all machines; if a machine does not answer, the next up removes it there. Open logins stay, and the certificate is valid until it expires, because Docker cannot revoke certificates.\n\nAn operator was root on the managers, and could read the join tokens and the swarm's keys. With --rotate, belt also ends their logins and replaces all five keys, as belt rotate --all --revoke-now does: engines restart in a rollout, and other operators need new client certificates.",
+    "Removes the key from all machines; if a machine does not answer, the next up or start, from any folder, removes it there. Open logins stay, and the certificate is valid until it expires, because Docker cannot revoke certificates.\n\nAn operator was root on the managers, and could read the join tokens and the swarm's keys. With --rotate, belt also ends their logins and replaces all five keys, as belt rotate --all --revoke-now does: engines restart in a rollout, and other operators need new client certificates.",
   options: [
     dryRun,
     { flags: "--rotate", summary: "Also end the operator's open logins, and replace every key that they could read" },
@@ -99,11 +109,10 @@ export const accessRm: CliCommand = {
     }
     let left: string | undefined;
     const code = await perform(context, async (open) => {
-      const operator = (await open.access.list()).find((one) => one.name === name);
+      const operator = (await open.access.review(context.signal)).operators.find((one) => one.name === name);
       wouldDo(context, `remove the key of ${name} from all machines of ${open.name}`);
       const outcome = await open.access.end(name, context.signal);
-      const watched = `A watcher in another folder still lets ${name} in on the machines that it creates: import or install it again.`;
-      left = [operator && stillWorking(open, operator), open.spec.watch && watched].filter(Boolean).join("\n");
+      left = operator && stillWorking(open, operator);
       const done = `The key of ${name} was removed from all machines of ${open.name}`;
       return { outcome, done, unchanged: done };
     });
@@ -113,10 +122,10 @@ export const accessRm: CliCommand = {
 };
 
 /** What still works for an operator without their key, and until when. */
-function stillWorking({ spec }: Cluster, { name, certifiedUntil }: Operator): string {
+function stillWorking({ spec }: Cluster, { name, certifiedUntil, source }: Operator): string {
   const certificate = `The client certificate of ${name} works until ${certifiedUntil.slice(0, 10)}, unless the CA was replaced since.`;
   return [
-    ...(spec.engine.api === "off" ? [] : [certificate]),
+    ...(spec.engine.api === "off" || source ? [] : [certificate]),
     `Open SSH logins of ${name} last until they are closed. Join tokens and keys that ${name} read as root work until they are replaced.`,
     `To end all of these now: belt access rm ${name} --rotate`,
   ].join("\n");

@@ -7,8 +7,8 @@ import { quoteArgument } from "../../util/process/shell.ts";
 /** One half of a rotation in the files of authorized keys. */
 export interface KeyEdit {
   readonly how: "add" | "remove";
-  readonly key: KeyPair;
-  readonly former: readonly KeyPair[];
+  readonly key: Pick<KeyPair, "publicKey">;
+  readonly former: readonly Pick<KeyPair, "publicKey">[];
 }
 
 /**
@@ -83,4 +83,14 @@ cd /
 done`;
   const title = edit.how === "add" ? "add the new SSH key" : "remove the old SSH key";
   await mustRunScript(connection, { title, text, args: [connection.user] }, signal);
+}
+
+/** Removes public keys from all users of a machine. @throws BeltError `ssh.*` */
+export async function removeKeyLines(
+  connection: Connection,
+  keys: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const former = keys.map((publicKey) => ({ publicKey }));
+  await editKeyLines(connection, { how: "remove", key: { publicKey: "" }, former }, signal);
 }
