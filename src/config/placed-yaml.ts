@@ -17,6 +17,8 @@ export interface PlacedEntry {
   readonly key: string;
   readonly line: number;
   readonly value: Placed;
+  /** The offsets in the text at which its key begins and its value ends. */
+  readonly range: readonly number[];
 }
 
 /** A map or a list. */
@@ -48,13 +50,17 @@ export function parsePlacedYaml(content: string): PlacedYaml | undefined {
   let merged = 0;
   const rangeOf = (node: unknown): readonly number[] => (isNode(node) && node.range) || [0, 0];
   const lineOf = (node: unknown): number => lineCounter.linePos(rangeOf(node)[0] ?? 0).line;
-  const entry = (key: string, at: unknown, value: Placed): PlacedEntry => ({ key, line: lineOf(at), value });
+  const entry = (key: string, at: unknown, node: unknown, under = key): PlacedEntry => ({
+    key,
+    line: lineOf(at),
+    value: place(node, under),
+    range: [rangeOf(at)[0] ?? 0, rangeOf(node)[1] ?? 0],
+  });
   const build = (node: unknown, key: string): Placed => {
     const range = rangeOf(node).slice(0, 2);
-    if (isSeq(node))
-      return { kind: "list", range, entries: node.items.map((item) => entry("", item, place(item, key))) };
+    if (isSeq(node)) return { kind: "list", range, entries: node.items.map((item) => entry("", item, item, key)) };
     if (isMap(node)) {
-      const all = node.items.map((pair) => entry(String(pair.key), pair.key, place(pair.value, String(pair.key))));
+      const all = node.items.map((pair) => entry(String(pair.key), pair.key, pair.value));
       const inherited = all.flatMap(({ key, value }) => (key === "<<" ? mergedFrom(value) : []));
       merged += inherited.length;
       if (merged > mostMerged) throw new RangeError("too many merged keys");

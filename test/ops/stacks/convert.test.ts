@@ -100,7 +100,7 @@ describe("Docker's converter", () => {
   it.each([
     [web("", "name: shop"), "argument of the command"],
     [web("depends_on: { db: { condition: service_healthy } }"), "Remove depends_on"],
-    [web("", "secrets: { s: { environment: S } }"), "file:"],
+    [web("", "secrets: { s: { environment: S, file: a.yml } }"), "exactly one source"],
     [web("mem_limit: 1g"), "deploy.resources.limits.memory"],
     [web("extends: { service: base }"), "anchor"],
     [web("profiles: [debug]"), "file of their own"],

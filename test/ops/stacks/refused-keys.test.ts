@@ -60,7 +60,7 @@ services:
     volumes:
       - { type: 5, target: /a }
       - { target: /b }`,
-      "b.yml": "services:\n  web:\n    extends: base\n    cpus: 1\nsecrets:\n  s:\n    environment: S",
+      "b.yml": "services:\n  web:\n    extends: base\n    cpus: 1\nsecrets:\n  s:\n    content: S",
     });
     expect(keysIn(refusal)).toEqual([
       "a.yml:2: services.web.pull_policy",
@@ -70,7 +70,7 @@ services:
       "a.yml:17: services.web.v2.volumes.1",
       "b.yml:3: services.web.extends",
       "b.yml:4: services.web.cpus",
-      "b.yml:7: secrets.s.environment",
+      "b.yml:7: secrets.s.content",
       "a.yml:8: NEEDED",
     ]);
     expect(refusal).not.toContain("argument of the command");

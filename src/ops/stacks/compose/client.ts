@@ -40,6 +40,9 @@ const processSettings = new RegExp(
 /** Before the name of a variable that the client may substitute, but must not obey. */
 const disguise = "WITHHELD_BY_BELT_";
 
+/** The variable with the folder of the stand-ins. */
+export const standInFolder = "STAND_INS_OF_BELT";
+
 /** The path of the docker client. @throws BeltError `stack.no-client` */
 export async function findClient({ env }: Host): Promise<string> {
   const docker = await findProgram("docker", programFolders(env));
@@ -73,6 +76,8 @@ export async function askClient(
     [...sources.variables].map(([name, value]) => [isWithheld(name) ? disguise + name : name, value]),
   );
   const folder = path.dirname(recorder.path);
+  env[standInFolder] = folder;
+  for (const name of sources.standIns ?? []) await writeFileAtomic(path.join(folder, name), name, 0o600);
   const needsCopies = sources.files.some(
     ({ text = "", isEdited }) => isEdited || disguised(text, (name) => withheld.has(name)) !== text,
   );

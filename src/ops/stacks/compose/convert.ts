@@ -10,6 +10,7 @@ import type { StackFiles } from "../types.ts";
 import { askClient, findClient, type Host } from "./client.ts";
 import { takeDependencies, withMigrations } from "./depends-on.ts";
 import type { Recorded } from "./recorder.ts";
+import { sopsWarnings, valuesToHide, withStandIns, withValues } from "./secrets.ts";
 import { readSources } from "./sources.ts";
 import { variableWarnings } from "./variables.ts";
 
@@ -32,27 +33,34 @@ export interface Converted {
 export async function convertStack(host: Host, stack: StackFiles, signal: AbortSignal): Promise<Converted> {
   requireStackName(stack.name);
   const client = { ...host, docker: await findClient(host) };
-  const { sources, dependencies } = await takeDependencies(await readSources(host, stack));
+  const { sources: written, dependencies } = await takeDependencies(await readSources(host, stack));
+  const { sources, taken } = await withStandIns(written);
   const [answer, remarks, unread] = await Promise.all([
     askClient(client, stack, sources, signal),
-    variableWarnings(host.cwd, sources),
+    variableWarnings(host.cwd, written),
     unreadDotEnv(host.cwd, stack, sources.folder),
   ]);
-  const credentials = credentialsIn(Object.fromEntries(sources.variables));
+  const credentials = [...credentialsIn(Object.fromEntries(sources.variables)), ...valuesToHide(taken)];
   const hide = hidingCredentials(credentials);
   const warnings = [...sources.warnings, ...remarks].map(visibleLine);
   if (!answer.isAccepted) {
     const { explainRefusal } = await import("./explain.ts");
     throw await explainRefusal(client, { stack, sources, stderr: answer.stderr, warnings, unread, hide }, signal);
   }
-  const objects = answer.recorded.toSorted((a, b) => naturalCompare(nameOf(a.spec), nameOf(b.spec)));
+  const objects = withValues(answer.recorded, taken, unread).toSorted((a, b) =>
+    naturalCompare(nameOf(a.spec), nameOf(b.spec)),
+  );
   if (!objects.some(({ kind }) => kind === "service"))
     throw new BeltError("usage.invalid", `${stack.files.join(", ")}: there are no services`, {
       hint: `To remove the stack: belt stack rm ${stack.name}`,
     });
   const said = hide(answer.stderr).split("\n").filter(Boolean).map(visibleLine);
   const ordered = withMigrations(stack.name, objects, dependencies);
-  return { ...ordered, warnings: [...said, ...warnings, ...ordered.warnings, ...unread], credentials };
+  return {
+    ...ordered,
+    warnings: [...said, ...warnings, ...ordered.warnings, ...sopsWarnings(objects), ...unread],
+    credentials,
+  };
 }
 
 /** @throws BeltError `usage.invalid` for a name that the swarm would refuse in the names of services. */

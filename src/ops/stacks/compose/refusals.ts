@@ -30,7 +30,7 @@ const cases: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /^(?:secrets|configs)\.\S+\.(?:environment|content) is not allowed/,
-    "Put the value in a file, and refer to it with file: instead.",
+    "Give it exactly one source: file: PATH, environment: VARIABLE, or external: true.",
   ],
   [
     /no image specified/,

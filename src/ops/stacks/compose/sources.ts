@@ -26,6 +26,8 @@ export interface Sources {
   readonly folder: string;
   /** Those of the env files and of the environment, which wins. */
   readonly variables: ReadonlyMap<string, string>;
+  /** Files that are made for the client, each with its name as its content. */
+  readonly standIns?: readonly string[];
   /** Those about the env files. */
   readonly warnings: readonly string[];
 }
