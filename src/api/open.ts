@@ -97,13 +97,14 @@ export async function checkHost(options: Pick<OpenOptions, "cwd" | "trustFolder"
 }
 
 /**
- * Imports a cluster that was exported with {@link Cluster.export} into the nearest `.belt` at or above a folder.
+ * Imports a cluster that was exported with {@link Cluster.export} into the nearest `.belt` at or above a folder. It also takes a
+ * backup, with an age identity in place of the passphrase if that was encrypted for recipients.
  *
  * @throws BeltError `usage.invalid` for a wrong passphrase, a damaged text, or a cluster name that exists.
  */
 export async function importCluster(
   sealed: string,
-  passphrase: Secret,
+  passphrase: Secret | { readonly identity: Secret },
   options: WorkspaceOptions & Pick<Sealed, "identity"> = {},
 ): Promise<Imported> {
   return await workspaceFor(options).importCluster(sealed, passphrase, options.identity);

@@ -32,10 +32,14 @@ export interface Workspace {
   knownNames(name: string): Promise<KnownNames>;
   /** Finds the id of a cluster with a lost journal from its providers; `id` selects one if several have its name. */
   findLostId(description: Description, id: string | undefined, signal: AbortSignal): Promise<void>;
-  /** Imports an exported cluster; `identity` is the file of the user's own SSH key. Resolves with its name and its file. */
-  importCluster(sealed: string, passphrase: Secret, identity?: string): Promise<Imported>;
+  /** Imports an export or a backup, which an age identity may open in place of a passphrase. The last argument is the file of the user's own SSH key. Resolves with its name and its file. */
+  importCluster(
+    sealed: string,
+    passphrase: Secret | { readonly identity: Secret },
+    identity?: string,
+  ): Promise<Imported>;
   /** The name of the cluster that `importCluster` would import. Changes nothing, and refuses what `importCluster` refuses. */
-  checkImport(sealed: string, passphrase: Secret, identity?: string): Promise<string>;
+  checkImport(sealed: string, passphrase: Secret | { readonly identity: Secret }, identity?: string): Promise<string>;
   /**
    * Checks a restore up to its first change, as `belt backup verify` does. Open the cluster with the values that it resolves with.
    *

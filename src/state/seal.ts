@@ -87,3 +87,28 @@ export async function unseal(sealed: string, passphrase: Secret): Promise<string
     });
   }
 }
+
+/** Decrypts an export or a backup, with its passphrase or the identity of a recipient. @throws BeltError `usage.invalid` */
+export async function openWith(key: Secret | { readonly identity: Secret }, sealed: string): Promise<string> {
+  if ("identity" in key)
+    return await openFor(key.identity, sealed).catch((cause: unknown) => {
+      const message = "cannot decrypt the backup: it was not encrypted for this identity, or it is damaged";
+      const hint = "Use the identity file of one of its recipients, or its passphrase.";
+      throw new BeltError("usage.invalid", message, { hint, cause });
+    });
+  requirePassphraseOpens(sealed);
+  return await unseal(sealed, key);
+}
+
+/** @throws BeltError `usage.invalid` for a text that was encrypted for recipients. */
+export function requirePassphraseOpens(sealed: string): void {
+  const header = Buffer.from(sealed.trimStart().slice(beginning.length, 200), "base64").toString("latin1");
+  if (!/^age-encryption\.org\/v1\n-> (?!scrypt )/.test(header)) return;
+  throw new BeltError(
+    "usage.invalid",
+    "cannot decrypt the file with a passphrase: it is encrypted for age recipients",
+    {
+      hint: "Add --identity FILE, with the identity file of one of them.",
+    },
+  );
+}

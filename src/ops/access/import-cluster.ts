@@ -24,7 +24,7 @@ import { journalVersion } from "../../state/journal/records.ts";
 import { writeClientFiles } from "../../state/keys/keys.ts";
 import { writeRotations } from "../../state/keys/rotations.ts";
 import { Vault } from "../../state/keys/vault.ts";
-import { unseal } from "../../state/seal.ts";
+import { openWith } from "../../state/seal.ts";
 import { storedDescription } from "../../state/stored-spec.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import {
@@ -60,10 +60,11 @@ export interface Imported {
   readonly isRenewal?: true;
 }
 
-/** An exported cluster, and its passphrase. */
+/** An export or a backup, and what opens it. */
 export interface Sealed {
   readonly sealed: string;
-  readonly passphrase: Secret;
+  /** For a backup that was encrypted for recipients, the age identity of one. */
+  readonly passphrase: Secret | { readonly identity: Secret };
   /** The file of the operator's own private SSH key, if access was given to that key. */
   readonly identity?: string | undefined;
 }
@@ -80,7 +81,7 @@ export async function importCluster(
   { sealed, passphrase, identity }: Sealed,
   deps: Dependencies,
 ): Promise<Imported> {
-  const bundle = parseBundle(await unseal(sealed, passphrase));
+  const bundle = parseBundle(await openWith(passphrase, sealed));
   if (!(await hasNewerKeys(home, bundle, deps))) return await importBundle(home, bundle, deps, identity);
   await renewKeys(home, bundle, deps);
   return { name: bundle.name, file: clusterFolder(home, bundle.name).ownFile, isRenewal: true };
@@ -92,7 +93,7 @@ export async function checkImport(
   { sealed, passphrase, identity }: Sealed,
   deps: Dependencies,
 ): Promise<string> {
-  const bundle = parseBundle(await unseal(sealed, passphrase));
+  const bundle = parseBundle(await openWith(passphrase, sealed));
   if (await hasNewerKeys(home, bundle, deps)) return bundle.name;
   await ownKeyFor(bundle, identity, deps);
   await refuseKnown(home, { bundle, text: (await placeFile(bundle, deps)).text }, deps);

@@ -1,7 +1,7 @@
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
 import { type Backup, parseBundle } from "../../state/bundle.ts";
-import { openFor, unseal } from "../../state/seal.ts";
+import { openWith } from "../../state/seal.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { Secret } from "../../util/secret.ts";
 
@@ -17,7 +17,7 @@ const needed = ["swarm/certificates/swarm-node.key", "swarm/certificates/swarm-r
  * @throws BeltError `usage.invalid` for a wrong key, a damaged file, and an export without the swarm's state; `state.newer`.
  */
 export async function openBackup(sealed: string, key: BackupKey): Promise<Backup> {
-  const opening = "passphrase" in key ? unseal(sealed, key.passphrase) : openWith(key.identity, sealed);
+  const opening = openWith("passphrase" in key ? key.passphrase : key, sealed);
   const { swarm, ...bundle } = await opening.then(parseBundle).catch((error: unknown) => {
     throw asBackup(error);
   });
@@ -43,21 +43,6 @@ function asBackup(error: unknown): unknown {
     hint: "Try the passphrase again, or an older backup: belt backup ls",
     cause: error,
   });
-}
-
-async function openWith(identity: Secret, sealed: string): Promise<string> {
-  try {
-    return await openFor(identity, sealed);
-  } catch (cause) {
-    throw new BeltError(
-      "usage.invalid",
-      "cannot decrypt the backup: it was not encrypted for this identity, or it is damaged",
-      {
-        hint: "Use the identity file of one of its recipients, or its passphrase.",
-        cause,
-      },
-    );
-  }
 }
 
 function incomplete(cause: unknown): BeltError {

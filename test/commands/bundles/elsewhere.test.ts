@@ -1,16 +1,19 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the variables of cluster files
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { describe, expect, it } from "vitest";
+import { generateX25519Identity, identityToRecipient } from "age-encryption";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { openNamed } from "../../../src/api/open-cluster.ts";
 import type { ClusterSpec } from "../../../src/config/types.ts";
 import { generateKeyPair } from "../../../src/ssh/keys.ts";
 import type { Bundle } from "../../../src/state/bundle.ts";
 import { seal, unseal } from "../../../src/state/seal.ts";
+import { systemClock } from "../../../src/util/async/clock.ts";
 import { Secret } from "../../../src/util/secret.ts";
 import { readFiles } from "../../promises/stored/files.ts";
 import { cheapPassphrases } from "../../support/cheap-passphrases.ts";
 import { testDependencies } from "../../support/dependencies.ts";
+import { openFakeBucket } from "../../support/fake-bucket.ts";
 import { JumpingClock } from "../../support/jumping-clock.ts";
 import { temporaryFolder } from "../../support/temporary.ts";
 import { runInProcess } from "../../support/world/in-process.ts";
@@ -228,4 +231,33 @@ it("the key of an SFTP store is named by the backup and by verify", async () => 
   shop.destroy();
   for (const said of [shop.said.backup, await shop.succeeds(["backup", "verify", shop.backup])])
     expect(said).toContain("BELT_SFTP_KEY is not included");
+});
+
+it("import takes a backup for recipients from a file, a folder and a bucket, and an export of any name", async () => {
+  const identity = await generateX25519Identity();
+  await using shop = await lost(`${plain}backup: { to: all, recipients: [${await identityToRecipient(identity)}] }\n`);
+  await using bucket = await openFakeBucket("backups", "AKTEST");
+  const [newest, sealed] = ["all/shop-20260102T000000Z.age", await readFile(shop.backup, "utf8")];
+  bucket.objects.set(newest, sealed);
+  const keys = { key: identity, other: await generateX25519Identity() };
+  const older = { "all/shop-20260101T000000Z.age": "damaged", "shop.belt": await readFile(shop.exported, "utf8") };
+  await shop.write("new", { ...keys, ...older, [newest]: sealed });
+  const refusal = (text: string) => ({ code: 2, output: expect.stringContaining(text) });
+  for (const command of ["import", "restore"])
+    expect(await shop.belt([command, "all"], { BELT_PASSPHRASE: undefined })).toEqual(refusal("Add --identity FILE"));
+  expect(await shop.belt(["import", "all", "--identity", "other"])).toEqual(refusal("not encrypted for this identity"));
+  expect(await shop.belt(["import", "."])).toEqual(refusal("there are no backups"));
+  expect(await shop.succeeds(["import", "all", "--identity", "key", "--dry-run"])).toContain(path.basename(newest));
+  vi.stubEnv("AWS_ACCESS_KEY_ID", "AKTEST");
+  vi.stubEnv("AWS_SECRET_ACCESS_KEY", "top-secret");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const env = { AWS_ENDPOINT_URL_S3: bucket.url, BELT_HOME: shop.at("new/.belt") };
+  for (const source of [newest, "all", "s3://backups/all", `s3://backups/${newest}`]) {
+    const words = ["import", source, "--identity", "key"];
+    const { output } = await runInProcess(shop.at(), words, { clock: systemClock, cwd: shop.at("new"), env });
+    expect(output).toContain("Imported cluster shop");
+    expect(await shop.succeeds(["up"])).toContain("Nothing changed");
+    await rm(env.BELT_HOME, { recursive: true });
+  }
+  await shop.succeeds(["import", "shop.belt"]);
 });

@@ -7,10 +7,10 @@ import { main } from "../../../src/cli/main.ts";
 import type { Connect } from "../../../src/ssh/connection.ts";
 import type { ProviderRegistry } from "../../../src/state/dependencies.ts";
 import type { Clock } from "../../../src/util/async/clock.ts";
-import { readTextIfThere } from "../../../src/util/fs/files.ts";
 import { openLog } from "../../../src/util/fs/log-folder.ts";
 import { runProcess } from "../../../src/util/process/processes.ts";
 import { surroundings } from "../../../src/util/process/surroundings.ts";
+import { readTextIfReadable } from "../../../src/util/process/this-host.ts";
 import { Captured, fakeIo } from "../../cli/fakes.ts";
 import { worldConnect } from "./host.ts";
 import { type WorldTraits, worldProvider } from "./provider.ts";
@@ -71,7 +71,7 @@ export async function runInProcess(
   const host = {
     openLog,
     exists: async (file: string) => existsSync(path.resolve(cwd, file)),
-    readText: (file: string) => readTextIfThere(path.resolve(cwd, file)),
+    readText: (file: string) => readTextIfReadable(path.resolve(cwd, file)),
     writeFile: (file: string, text: string, mode: number) => writeFile(path.resolve(cwd, file), text, { mode }),
   };
   const io = {

@@ -1,12 +1,15 @@
 import { BeltError } from "../../../util/errors.ts";
+import { decodeText } from "../../../util/text/decode.ts";
+import { visibleLine } from "../../../util/text/visible.ts";
 import { dryRun } from "../../arguments/options.ts";
-import { firstArgument, readNamedFile } from "../../arguments/values.ts";
+import { firstArgument } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { notesTo, openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
 import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
+import { backupKey, fileToOpen, identityFile } from "../backup/backup.ts";
 
 /** @throws BeltError `usage.invalid` if the file exists, unless `--overwrite` was given. */
 export async function refuseOverwriting({ io }: CliContext, call: Call, file: string): Promise<void> {
@@ -58,10 +61,11 @@ export const exportCommand: CliCommand = {
 export const importCommand: CliCommand = {
   usage: "<file>",
   details:
-    "The cluster works here at once, with the same machines, swarm and keys. Creating machines needs an export that includes the certificate authority's key (--with-ca). Cloud credentials are read from this environment. While the original folder is still used, the lock in the swarm lets only one of the two change the cluster at a time.\n\nIf the cluster is here already and the file has keys from a later belt rotate, only the keys are imported.",
+    "Takes an export, a backup, or the newest backup in a folder or in s3://bucket/folder. The cluster works here at once, with the same machines, swarm and keys. Creating machines needs an export that includes the certificate authority's key (--with-ca). Cloud credentials are read from this environment. While the original folder is still used, the lock in the swarm lets only one of the two change the cluster at a time.\n\nIf the cluster is here already and the file has keys from a later belt rotate, only the keys are imported.",
   options: [
     dryRun,
     passphraseFile,
+    identityFile,
     {
       flags: "--key <file>",
       summary: "Your private SSH key, if access was given to its public key; the file is not copied",
@@ -70,12 +74,14 @@ export const importCommand: CliCommand = {
   examples: [
     ["belt import shop.age", "Into the nearest .belt, or a new one here"],
     ["belt import shop-anna.age --key ~/.ssh/id_ed25519", "Access for your own SSH key"],
+    ["belt import /srv/backups --identity key.txt", "From the newest backup, encrypted for a recipient"],
   ],
   json: "none",
   changes: () => true,
   run: async (call, context) => {
-    const sealed = await readNamedFile(context, firstArgument(call), "Create one with: belt export FILE");
-    const passphrase = await readPassphrase(context, call, false);
+    const sealed = await readSource(context, firstArgument(call));
+    const key = await backupKey(context, call, sealed);
+    const passphrase = "passphrase" in key ? key.passphrase : key;
     if (context.globals.dryRun) {
       const name = await context.library.checkImport(sealed, passphrase, call.text("--key"));
       wouldDo(context, `import cluster ${name} into ${await context.library.home()}`);
@@ -92,3 +98,19 @@ export const importCommand: CliCommand = {
     printText(context, `${done}\nNext: belt status --cluster ${name}\n`);
   },
 };
+
+/** An export may have any name and encoding, or be a pipe. All else is found as `belt restore` finds it. */
+async function readSource(context: CliContext, source: string): Promise<string> {
+  const { host } = context.io;
+  if (!source.startsWith("s3://")) {
+    const text = await host.readText(source, decodeText).catch((error: unknown) => {
+      if (!source.endsWith(".age")) throw error; // a backup may be larger than other files
+    });
+    if (text !== undefined) return text;
+    if (!(await host.exists(source)))
+      throw new BeltError("usage.invalid", `there is no file ${source}`, { hint: "Create one with: belt export FILE" });
+  }
+  const { place, file } = await fileToOpen(context, source);
+  if (!source.endsWith(file)) say(context, `The newest backup in ${place.name} is ${visibleLine(file)}`);
+  return await place.read(file, context.signal);
+}

@@ -6,6 +6,7 @@ import type { BackupProof } from "../../../ops/backup/prove-backup.ts";
 import { backupsIn, type StoredBackup } from "../../../ops/backup/store.ts";
 import type { BackupReaders } from "../../../ops/backup/take-backup.ts";
 import type { Backup } from "../../../state/bundle.ts";
+import { requirePassphraseOpens } from "../../../state/seal.ts";
 import { countsText } from "../../../swarm/inventory.ts";
 import { BeltError, isBeltError, messageOf } from "../../../util/errors.ts";
 import { parseKeep, superfluous } from "../../../util/retention.ts";
@@ -148,7 +149,7 @@ export const backupVerify: CliCommand = {
   run: async (call, context) => {
     const { place, file } = await fileToOpen(context, call.args[0]);
     const sealed = await place.read(file, context.signal);
-    const backup = await openBackup(sealed, await backupKey(context, call));
+    const backup = await openBackup(sealed, await backupKey(context, call, sealed));
     const { needs } = await context.library.checkRestore({ backup, sets: call.list("--set") });
     const { name, swarm, made } = backup;
     const { at, machine, engineVersion } = swarm;
@@ -210,9 +211,12 @@ export const backupPrune: CliCommand = {
 };
 
 /** What opens a backup. @throws BeltError `usage.invalid` for a file without an identity. */
-export async function backupKey(context: CliContext, call: Call): Promise<BackupKey> {
+export async function backupKey(context: CliContext, call: Call, sealed: string): Promise<BackupKey> {
   const file = call.text("--identity");
-  if (file === undefined) return { passphrase: await readPassphrase(context, call, false) };
+  if (file === undefined) {
+    requirePassphraseOpens(sealed);
+    return { passphrase: await readPassphrase(context, call, false) };
+  }
   const text = (await context.io.host.readText(file, decodeText)) ?? "";
   const identity = /^AGE-SECRET-KEY-[0-9A-Z-]+$/m.exec(text)?.[0];
   if (identity !== undefined) return { identity: new Secret(identity) };
