@@ -8,6 +8,7 @@ import { type Plugins, readProviderPaths, readProviders } from "../schema/provid
 import { clusterFile } from "../schema/schema.ts";
 import type { ClusterSpec, SpecProblem } from "../types.ts";
 import { fillFiles } from "./fill-files.ts";
+import { withScripts } from "./hook-script.ts";
 import { expandHosts } from "./host-ranges.ts";
 import { describeIssues, parseTree } from "./issues.ts";
 import { sortProblems } from "./problems.ts";
@@ -157,7 +158,8 @@ async function readFilled(input: SpecInput, filled: Filled): Promise<ParsedSpec>
   const unfilled = new Set(filled.problems.map(({ key }) => key).filter((key) => key !== ""));
   const problems = [...filled.problems, ...later.filter(({ key }) => !unfilled.has(key))];
   if (problems.length > 0 || !read.success) return refused(problems);
-  return { kind: "spec", spec: toSpec(read.data, blocks, dns.spec), asked: filled.asked, passwords: filled.passwords };
+  const spec = withScripts(toSpec(read.data, blocks, dns.spec), filled.scripts);
+  return { kind: "spec", spec, asked: filled.asked, passwords: filled.passwords };
 }
 
 function refused(problems: readonly SpecProblem[]): ParsedSpec {
@@ -166,6 +168,7 @@ function refused(problems: readonly SpecProblem[]): ParsedSpec {
 
 interface Filled extends Omit<ValidSpec, "spec"> {
   readonly tree: MapTree | undefined;
+  readonly scripts: ReadonlyMap<string, string>;
   readonly unset: readonly string[];
   readonly problems: readonly SpecProblem[];
   /** The environment's values for the file's variables, by name. */
@@ -181,6 +184,7 @@ function fillIn(input: Omit<SpecInput, "providers">): Filled {
       tree: undefined,
       problems: [...read.problems, ...sets.problems],
       values: {},
+      scripts: new Map(),
       asked: [],
       unset: [],
       passwords: [],
@@ -197,6 +201,7 @@ function fillIn(input: Omit<SpecInput, "providers">): Filled {
   const fromEnv = [...filled.asked].filter((name) => !sets.variables.has(name));
   return {
     tree: expanded.tree,
+    scripts: filled.scripts,
     asked: [...filled.asked],
     unset: [...filled.unset],
     passwords: [...filled.passwords],

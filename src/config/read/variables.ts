@@ -1,6 +1,7 @@
 import { isCredential } from "../../util/credentials.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
 import type { SpecProblem } from "../types.ts";
+import { type Piece, scriptOf } from "./hook-script.ts";
 import { type Entry, type Path, placeInText, problemAt, type ScalarTree, type Tree, typedScalar } from "./tree.ts";
 
 /** Where the values of `${VAR}` come from. */
@@ -21,6 +22,8 @@ export interface Substituted<T extends Tree = Tree> {
   readonly unset: ReadonlySet<string>;
   /** Those of them that stand for a password, whatever their names are. */
   readonly passwords: ReadonlySet<string>;
+  /** The scripts of the hosts' hooks by their texts, where the two differ. */
+  readonly scripts: ReadonlyMap<string, string>;
 }
 
 /**
@@ -30,9 +33,17 @@ export interface Substituted<T extends Tree = Tree> {
  * and are not filled in.
  */
 export function substitute<T extends Tree>(tree: T, variables: Variables): Substituted<T> {
-  const work: Work = { variables, problems: [], asked: new Set(), unset: new Set(), passwords: new Set() };
+  const work: Work = {
+    variables,
+    problems: [],
+    asked: new Set(),
+    unset: new Set(),
+    passwords: new Set(),
+    scripts: new Map(),
+  };
   const filled = { ...tree, ...fill(work, tree, []) };
-  return { tree: filled, problems: work.problems, asked: work.asked, unset: work.unset, passwords: work.passwords };
+  const { variables: _, ...found } = work;
+  return { tree: filled, ...found };
 }
 
 interface Work {
@@ -41,6 +52,7 @@ interface Work {
   readonly asked: Set<string>;
   readonly unset: Set<string>;
   readonly passwords: Set<string>;
+  readonly scripts: Map<string, string>;
 }
 
 function fill(work: Work, tree: Tree, path: Path): Tree {
@@ -62,14 +74,53 @@ export function variablesIn(text: string): readonly string[] {
   return [...text.matchAll(REFERENCE)].flatMap(([, body]) => body?.split(":-", 1) ?? []);
 }
 
+const trafficHook = /^hooks\.(?:beforeDrain|afterReturn)$/;
+const hostHook = /^(?:groups\.[^.]+\.)?host\.hooks\.\w+$/;
+
+/** The variables that belt sets when it runs a hook. */
+const ofHooks = /^BELT_HOOK(?:_(?:CLUSTER|COMMAND|REASON|MACHINE|GROUP|(?:PUBLIC|PRIVATE)_ADDRESS))?\b/;
+
+/** It fails, rather than being empty, where an older belt does not set the variable. */
+function leftToShell(name: string): string {
+  return `\${${name}?}`;
+}
+
+/** Values with which an older belt, too, leaves the variables of hooks in a text to the shell. It refuses them as unset otherwise. */
+export function hookValuesFor(text: string, env: Variables["env"]): Readonly<Record<string, string>> {
+  const names = [...text.matchAll(REFERENCE)].flatMap(([, body = ""]) =>
+    ofHooks.exec(body)?.[0] === body ? body : [],
+  );
+  return Object.fromEntries(names.filter((name) => env[name] === undefined).map((name) => [name, leftToShell(name)]));
+}
+
+function piecesOf(work: Work, scalar: ScalarTree, path: Path): readonly Piece[] {
+  const written = (text: string): Piece => ({ kind: "written", text });
+  const pieces: Piece[] = [];
+  let at = 0;
+  for (const { 0: found, 1: body, index } of scalar.text.matchAll(REFERENCE)) {
+    pieces.push(written(scalar.text.slice(at, index)));
+    at = index + found.length;
+    const result = found === "$${" ? written("${") : resolve(work, body, { scalar, path });
+    if ("problem" in result) work.problems.push(problemAt(placeInText(scalar, index), path, result.problem));
+    else pieces.push(result);
+  }
+  return [...pieces, written(scalar.text.slice(at))];
+}
+
+function filledText(work: Work, scalar: ScalarTree, path: Path): string {
+  const pieces = piecesOf(work, scalar, path);
+  const [key, text] = [path.join("."), pieces.map((piece) => piece.text).join("")];
+  if (!trafficHook.test(key) && !hostHook.test(key)) return text;
+  const script = scriptOf(pieces);
+  const ending = "a line in the value of a variable would end its here-document: choose another delimiter";
+  if (script === undefined) work.problems.push(problemAt(scalar.place, path, ending));
+  else if (trafficHook.test(key)) return script;
+  else if (script !== text) work.scripts.set(text, script);
+  return text;
+}
+
 function fillScalar(work: Work, scalar: ScalarTree, path: Path): ScalarTree {
-  const text = scalar.text.replace(REFERENCE, (found: string, body: string | undefined, offset: number) => {
-    if (found === "$${") return "${";
-    const result = resolve(work, body, { scalar, path });
-    if (typeof result === "string") return result;
-    work.problems.push(problemAt(placeInText(scalar, offset), path, result.problem));
-    return "";
-  });
+  const text = filledText(work, scalar, path);
   const value = scalar.plain ? typedScalar(text) : text;
   return { ...scalar, value, text, soft: scalar.plain, textPlace: undefined };
 }
@@ -79,8 +130,13 @@ interface Spot {
   readonly path: Path;
 }
 
-function resolve(work: Work, body: string | undefined, spot: Spot): string | { readonly problem: string } {
+function resolve(work: Work, body: string | undefined, spot: Spot): Piece | { readonly problem: string } {
   if (body === undefined) return { problem: "this ${ is never closed; for a literal ${, write $${" };
+  const [own] = ofHooks.exec(body) ?? [];
+  if (own !== undefined && trafficHook.test(spot.path.join("."))) {
+    if (work.variables.typed.has(own)) work.asked.add(own); // earlier versions advised that --set
+    return { kind: "reference", text: `\${${body}}` };
+  }
   const match = /^([A-Za-z_][A-Za-z0-9_]*)(?::-([\s\S]*))?$/.exec(body);
   const name = match?.[1];
   if (name === undefined) {
@@ -91,14 +147,19 @@ function resolve(work: Work, body: string | undefined, spot: Spot): string | { r
   work.asked.add(name);
   if (isPassword(spot.path)) work.passwords.add(name);
   const { typed, env } = work.variables;
-  const set = typed.get(name) ?? env[name];
+  const given = typed.get(name) ?? env[name];
+  const set = own !== undefined && given === leftToShell(own) ? undefined : given;
   const fallback = match?.[2];
-  if (fallback !== undefined && (set === undefined || set === "")) return fallback;
+  if (fallback !== undefined && (set === undefined || set === "")) return { kind: "written", text: fallback };
   if (set !== undefined) {
     const isTyped = typed.has(name) || work.variables.isTyped(spot.scalar);
     const fault = credentialFault({ name, value: set, isTyped, env }, spot);
-    return fault === undefined ? set : { problem: fault };
+    return fault === undefined ? { kind: "value", text: set } : { problem: fault };
   }
+  if (own !== undefined && hostHook.test(spot.path.join(".")))
+    return /^BELT_HOOK(?:_MACHINE)?$/.test(own)
+      ? { kind: "reference", text: leftToShell(own) }
+      : { problem: `the hooks of a host get only BELT_HOOK and BELT_HOOK_MACHINE, not ${own}` };
   work.unset.add(name);
   return { problem: `${name} is not set: export it, give --set ${name}=…, or write \${${name}:-default}` };
 }

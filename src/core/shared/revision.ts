@@ -2,6 +2,7 @@ import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
 import path from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { z } from "zod";
+import { hookValuesFor } from "../../config/read/variables.ts";
 import { type ClusterSpec, isNodeSpec } from "../../config/types.ts";
 import { lastRollout, unfinished } from "../../state/journal/rollouts.ts";
 import { operatorHere, sshKeyFile } from "../../state/keys/keys.ts";
@@ -83,7 +84,8 @@ async function revisionHere(context: Sharing, edited?: string): Promise<Revision
     if (content !== undefined) files[name] = content;
     return content;
   });
-  return schema.parse({ text, given, files, operatorKeys: await context.operatorsKeys() });
+  const env = { ...given.env, ...hookValuesFor([text, ...given.sets].join("\n"), paramsOf(given, {}).env) };
+  return schema.parse({ text, given: { ...given, env }, files, operatorKeys: await context.operatorsKeys() });
 }
 
 /** Derived from the cluster's SSH key, which operators with their own access do not have. */

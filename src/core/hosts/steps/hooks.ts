@@ -1,8 +1,10 @@
+import { ScriptedHook } from "../../../config/read/hook-script.ts";
 import type { HookName } from "../../../config/schema/host-settings.ts";
 import type { EngineSpec } from "../../../config/types.ts";
 import type { Connection } from "../../../ssh/connection.ts";
 import { hidingCredentials } from "../../../util/credentials.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { quoteArgument } from "../../../util/process/shell.ts";
 import type { Secret } from "../../../util/secret.ts";
 import { base64, sha256, stageFunctions, writeLines } from "./file-scripts.ts";
 import { folder } from "./paths.ts";
@@ -64,7 +66,7 @@ export async function runHook(
   const seconds = secondsFor(name);
   const script = {
     title: `run the hook ${name}`,
-    text: hookScript(text.reveal(), seconds),
+    text: `export BELT_HOOK=${name} BELT_HOOK_MACHINE=${quoteArgument(connection.name)}${hookScript(ScriptedHook.scriptOf(text), seconds)}`,
     deadlineMs: (seconds + 60) * 1000,
   };
   const { code, output } = await runScript(connection, script, signal);
