@@ -71,6 +71,8 @@ export interface Holder {
   readonly pid: number;
   readonly startTime: string;
   readonly boot: string;
+  /** Tells containers on one host apart. */
+  readonly pidNamespace?: string | undefined;
   readonly host: string;
   readonly user: string;
   readonly command: string;

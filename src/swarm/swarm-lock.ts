@@ -19,6 +19,7 @@ const schema = z.object({
   pid: z.number(),
   startTime: z.string(),
   boot: z.string(),
+  pidNamespace: z.string().optional(),
   user: z.string(),
   command: z.string(),
   since: z.string(),

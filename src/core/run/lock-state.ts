@@ -8,6 +8,7 @@ import {
   type SwarmHolder,
   swarmLockExpiryMs,
 } from "../../swarm/swarm-lock.ts";
+import { isProcessHere } from "../../util/process/liveness.ts";
 import { type LiveCluster, machinesByName, reach } from "../context.ts";
 import { nodesByMachine } from "../observe/identity.ts";
 import { querySwarm, readingDeadlineMs } from "../observe/query-swarm.ts";
@@ -38,7 +39,7 @@ export async function swarmHolder(
   const state = await readSwarmLock(manager, signal);
   const { holder } = state;
   if (!holder) return undefined;
-  if (holder.host === deps.hostname) {
+  if (await isProcessHere(holder, deps.hostname)) {
     const expired = deps.clock.now() - holder.beatMs > swarmLockExpiryMs || (await hasEnded(holder, deps));
     return { ...holder, expired };
   }

@@ -29,6 +29,7 @@ const leaseSchema = z.object({
   pid: z.number(),
   startTime: z.string(),
   boot: z.string(),
+  pidNamespace: z.string().optional(),
   since: z.string(),
   /** The last renewal, by a manager's clock: those of the operators may be far apart. */
   beatMs: z.number(),

@@ -8,7 +8,7 @@ import type { SwarmService } from "../../swarm/engine.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { waitFor } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
-import { bootId, processHasEnded, processStartTime } from "../../util/process/liveness.ts";
+import { bootId, isProcessHere, pidNamespace, processHasEnded, processStartTime } from "../../util/process/liveness.ts";
 import { randomHex } from "../../util/random.ts";
 import { parseJson } from "../../util/text/json.ts";
 import { registryAuthFor } from "../images/login.ts";
@@ -40,6 +40,7 @@ export interface TaskRunOptions extends TaskExecOptions, RunOverrides {
 const ownerSchema = z.object({
   host: z.string(),
   boot: z.string(),
+  pidNamespace: z.string().optional(),
   pid: z.number(),
   startTime: z.string(),
   startTimeoutMs: z.number(),
@@ -129,7 +130,14 @@ export async function prepareRun(
   signal: AbortSignal,
 ): Promise<string> {
   const { hostname: host, pid } = context.deps;
-  const owner = { host, boot: await bootId(), pid, startTime: (await processStartTime(pid)) ?? "", startTimeoutMs };
+  const owner = {
+    host,
+    boot: await bootId(),
+    pidNamespace: await pidNamespace(),
+    pid,
+    startTime: (await processStartTime(pid)) ?? "",
+    startTimeoutMs,
+  };
   await clearLeftovers(context, calls, owner, signal);
   return JSON.stringify(owner);
 }
@@ -248,7 +256,7 @@ async function clearLeftovers(
   for (const { id, name, value } of await labelledServices(calls, runLabel, signal)) {
     const owner = ownerSchema.safeParse(parseJson(value)).data;
     if (!owner) continue;
-    const isHere = owner.host === self.host && owner.boot === self.boot && self.boot !== "";
+    const isHere = self.boot !== "" && (await isProcessHere(owner, self.host));
     const tasks = isHere ? [] : await listTasks(calls, { service: [id] }, signal).catch(unlessMissing);
     const isLeft = isHere ? await processHasEnded(owner) : isAbandoned(tasks ?? [], owner, context.deps.clock.now());
     if (!isLeft) continue;

@@ -15,7 +15,7 @@ import {
   untouchedFor,
 } from "../../util/fs/files.ts";
 import { pathExists } from "../../util/fs/host-files.ts";
-import { bootId, processHasEnded, processStartTime } from "../../util/process/liveness.ts";
+import { bootId, isProcessHere, pidNamespace, processHasEnded, processStartTime } from "../../util/process/liveness.ts";
 import { isReadOnly } from "../../util/read-only.ts";
 import { parseJson } from "../../util/text/json.ts";
 import type { Claim, Holder, Lock, LockRequester, SeenLock } from "../store.ts";
@@ -82,7 +82,9 @@ export async function readLock(file: string, requester: LockRequester): Promise<
   const holder = holderSchema.safeParse(parseJson(await readTextIfThere(file))).data; // nobody holds what no version wrote
   const beatMs = await changedAt(file);
   if (holder === undefined || beatMs === undefined) return undefined;
-  if (await hasEnded(holder, requester)) return { ...holder, beatMs, owner: "gone" };
+  // In one folder, the same host name with another boot means a reboot.
+  if (holder.host === requester.hostname && (await processHasEnded(holder)))
+    return { ...holder, beatMs, owner: "gone" };
   // In a folder that hosts share, `beatMs` may be from another host's clock: the file system tells the age then, if it can be written.
   const ageMs =
     holder.host === requester.hostname ? requester.clock.now() - beatMs : await untouchedFor(file).catch(() => 0);
@@ -149,6 +151,7 @@ async function describe({ command, typed }: Claim, number: number, requester: Lo
     pid: requester.pid,
     startTime: (await processStartTime(requester.pid)) ?? "",
     boot: await bootId(),
+    pidNamespace: await pidNamespace(),
     host: requester.hostname,
     user: requester.username,
     command,
@@ -192,12 +195,12 @@ function reportTakeover({ command, user, host, pid, owner, beatMs }: SeenLock, {
   emit({ event: "note", at: clock.now(), message });
 }
 
-/** Whether a holder's process is known to have ended. Only processes of this host can be checked. */
+/** Whether the process that holds a lease in the swarm is known to have ended. Only processes of this host can be checked. */
 export async function hasEnded(
-  holder: Pick<Holder, "host" | "boot" | "pid" | "startTime">,
+  holder: Pick<Holder, "host" | "boot" | "pid" | "pidNamespace" | "startTime">,
   { hostname }: Pick<LockRequester, "hostname">,
 ): Promise<boolean> {
-  return holder.host === hostname && (await processHasEnded(holder));
+  return (await isProcessHere(holder, hostname)) && (await processHasEnded(holder));
 }
 
 /** Another command has the lock. */

@@ -1,4 +1,5 @@
 import { hasErrno } from "../errors.ts";
+import { inodeOf } from "../fs/file-contents.ts";
 import { readTextIfThere } from "../fs/files.ts";
 
 /** A process of this host, as a record names it. What its writer could not find out is empty or absent. */
@@ -54,4 +55,18 @@ export async function bootId(): Promise<string> {
 export async function mostOpenFiles(): Promise<number | undefined> {
   const limits = await readTextIfThere("/proc/self/limits").catch(() => undefined);
   return Number(/^Max open files +(\d+)/m.exec(limits ?? "")?.[1]) || undefined;
+}
+
+/** What tells containers on one kernel apart, whose process ids mean nothing to each other; `undefined` if it is unknown. */
+export async function pidNamespace(): Promise<string | undefined> {
+  return await inodeOf("/proc/self/ns/pid").catch(() => undefined);
+}
+
+/** Whether a process that a swarm names can be checked from here. A host name does not tell: runners of pipelines share theirs. */
+export async function isProcessHere(
+  other: { readonly host: string; readonly boot: string; readonly pidNamespace?: string | undefined },
+  hostname: string,
+): Promise<boolean> {
+  if (other.host !== hostname || other.boot !== (await bootId())) return false;
+  return other.pidNamespace === undefined || other.pidNamespace === (await pidNamespace());
 }
