@@ -66,7 +66,9 @@ const pages: readonly Page[] = [
     instead: {
       // A pipeline has a folder of its own.
       "belt import ci.age":
-        "mkdir -p ci/.belt && belt cluster config >ci/cluster.yml && cp ci.age ci && cd ci && BELT_PASSPHRASE='correct horse battery staple' belt import ci.age",
+        "belt cluster config >next.yml && mkdir -p ci/.belt && mv next.yml ci/cluster.yml && cp ci.age ci && cd ci && BELT_PASSPHRASE='correct horse battery staple' belt import ci.age",
+      // test/commands/pipelines.test.ts deploys it.
+      "belt stack deploy -c stack.yml shop": "belt stack ls",
     },
   },
   { file: "docs/host-settings.md" },
