@@ -1,6 +1,6 @@
 import { type ClusterContext, reach } from "../core/context.ts";
 import { type Picture, takePicture } from "../core/health/picture.ts";
-import { installedAs } from "../core/hosts/watcher-files.ts";
+import { installedAs, tasklessWatchers } from "../core/hosts/watcher-files.ts";
 import { machinesIn, type Observed } from "../core/observe/observed.ts";
 import { knownOperators } from "../ops/access/operators.ts";
 import { type Condition, conditionOf } from "../ops/doctor/condition.ts";
@@ -64,8 +64,9 @@ async function ofRecords(
 
 /** Machines with an installed watcher that somebody has opened for tasks without belt. */
 function exposedWatchers({ spec }: ClusterContext, { machines }: Observed): readonly Finding[] {
+  const taskless = tasklessWatchers(spec);
   return machines
-    .filter(({ name, node }) => spec.watch?.machines?.includes(name) && node && node.availability !== "drain")
+    .filter(({ name, node }) => taskless.includes(name) && node && node.availability !== "drain")
     .map(({ name }) =>
       problem(
         "nodes.watcher-exposed",

@@ -145,6 +145,8 @@ export interface WatchSpec {
   readonly heal: Readonly<Record<string, "off" | "restart" | "replace">>;
   /** The names of the machines with an installed watcher. The firewall counts their addresses among the operators. */
   readonly machines?: readonly string[] | undefined;
+  /** Whether managers with an installed watcher may run tasks. */
+  readonly onActiveManagers?: boolean | undefined;
   /** Absent in the journal's copy. */
   readonly notify?: {
     readonly webhook: Secret | undefined;

@@ -97,6 +97,7 @@ const schema = z.object({
       shrinkAfterMs: z.number(),
       heal: z.record(z.string(), z.enum(["off", "restart", "replace"])),
       machines: z.array(z.string()).optional(),
+      onActiveManagers: z.boolean().optional(),
     })
     .optional(),
   pinToData: z.boolean().optional(),

@@ -122,7 +122,7 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
   "guard.watcher": {
     meaning:
       "A task could run on a machine with an installed watcher and read its credentials, or a change would leave an installed watcher behind.",
-    fix: "Install watchers only on drained managers or on machines outside the swarm. Run `belt watch uninstall` before such a machine gets tasks, and before you remove the `watch` section.",
+    fix: "Install watchers only on drained managers or on machines outside the swarm, or accept the risk with `watch.onActiveManagers`. Run `belt watch uninstall` before such a machine gets tasks, and before you remove the `watch` section.",
   },
   "watch.alert": {
     meaning: "The watcher could not deliver an alert, and tries again in its next round.",

@@ -240,6 +240,31 @@ describe("installed watchers", () => {
     expect(await shop.with(({ watch }) => watch.uninstall(["mg1"], signal))).toMatchObject({ kind: "unchanged" });
   });
 
+  it("run on active managers once the file has the setting that each refusal names", async () => {
+    await using shop = await openShop();
+    const edit = async (from, to) => writeFile(shop.file, (await readFile(shop.file, "utf8")).replace(from, to));
+    const up = () => shop.with((cluster) => cluster.up(accepting, signal));
+    const activate = () => shop.with(({ nodes }) => nodes.change(["mg1"], { change: { kind: "activate" } }, signal));
+    const refused = { code: "guard.watcher", hint: expect.stringContaining("watch.onActiveManagers: true") };
+    await shop.install("mg1", "box1");
+    shop.activate("mg2");
+    await expect(shop.install("mg2")).rejects.toMatchObject(refused);
+    await expect(activate()).rejects.toMatchObject(refused);
+    await edit("availability: drain", "availability: active");
+    await expect(up()).rejects.toThrow("unless watch.onActiveManagers is true");
+
+    await edit("watch:\n", "watch:\n  onActiveManagers: true\n");
+    expect(await activate()).toMatchObject({ kind: "done" });
+    await up();
+    const { notes } = await shop.with(({ watch }) => watch.planInstall(["mg2"], { program: "belt" }, signal));
+    expect(notes[0]).toMatch(/a task on mg2 .* can read these credentials/);
+    expect(await shop.install("mg2")).toMatchObject({ kind: "done" });
+    expect([await shop.changes(), await shop.health()]).toEqual([[], []]);
+    await expect(shop.install("node1")).rejects.toThrow("node1 is a worker");
+    const joining = shop.with(({ nodes }) => nodes.join(["box1"], { leader: "mg1", role: "worker" }, signal));
+    await expect(joining).rejects.toMatchObject({ code: "guard.watcher" });
+  });
+
   it("are refused before anything is copied, and fail with their log if they stay silent", async () => {
     await using shop = await openShop();
     shop.activate("mg2");

@@ -123,15 +123,21 @@ function checkExtras(tree: MapTree, groups: readonly Group[]): readonly SpecProb
   });
 }
 
-/** A task could read the credentials of an installed watcher, so the file must keep all tasks off its machine. */
+/** A task could read the credentials of an installed watcher, so the file must keep all tasks off its machine, or accept that. */
 function checkWatchers(tree: MapTree, groups: readonly Group[]): readonly SpecProblem[] {
   if (!groups.every(({ valid }) => valid)) return [];
+  const setting = lookUp(tree, ["watch", "onActiveManagers"]);
+  const isAccepted = setting?.kind === "scalar" && setting.value === true;
   return entriesOf(lookUp(tree, ["watch", "machines"])).flatMap(([name]) => {
     const group = groups.find(({ names }) => names.includes(name));
     const at = (...path: Path) => textOf(lookUp(group?.entry.node, path));
     const isDrained = (at("hosts", name, "availability") ?? at("availability")) === "drain";
-    if (group?.role === "none" || group?.role === "bare" || (group?.role === "manager" && isDrained)) return [];
-    const fault = group ? "must stay a drained manager or outside the swarm" : "must stay in a group";
+    if (group?.role === "none" || group?.role === "bare" || (group?.role === "manager" && (isDrained || isAccepted)))
+      return [];
+    const unless = group?.role === "manager" ? ", unless watch.onActiveManagers is true" : "";
+    const fault = group
+      ? `must stay a ${isAccepted ? "" : "drained "}manager or outside the swarm${unless}`
+      : "must stay in a group";
     const message = `${name} has a watcher, so it ${fault}; undo your change to ${name}, and before you repeat it run: belt watch uninstall ${name}`;
     return [keyProblemIn(tree, ["watch", "machines", name], message)];
   });

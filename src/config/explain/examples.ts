@@ -133,6 +133,7 @@ export const examples: Readonly<Record<string, unknown>> = {
   "docker.subnet": "10.80.0.0/24",
   "local.subnet": "10.80.0.0/24",
   "watch.machines": { mg1: "10.0.0.2" },
+  "watch.onActiveManagers": true,
   "watch.prune": "20%",
   "watch.notify.webhook": "https://alerts.example/hook",
   "watch.notify.heartbeat": "https://checks.example/ping/shop",

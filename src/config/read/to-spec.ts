@@ -98,6 +98,7 @@ function watchOf(
     growAfter,
     shrinkAfter,
     machines,
+    onActiveManagers,
     prune,
     notify: { webhook, command, heartbeat },
   }: NonNullable<ClusterFile["watch"]>,
@@ -110,6 +111,7 @@ function watchOf(
     shrinkAfterMs: parseDurationMs(shrinkAfter) ?? 0,
     heal: Object.fromEntries(Object.entries(groups).map(([name, { heal = "restart" }]) => [name, heal])),
     machines: Object.keys(machines),
+    ...(onActiveManagers && { onActiveManagers }),
     notify: {
       webhook: webhook ? new Secret(webhook) : undefined,
       command,

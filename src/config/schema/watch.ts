@@ -47,6 +47,12 @@ export const watch = z.strictObject({
     .describe(
       "The watcher prunes a node, as belt prune does, when a disk of the node has less free space than this, such as 20% or 10GiB. Default: no pruning.",
     ),
+  onActiveManagers: z
+    .boolean()
+    .default(false)
+    .describe(
+      "Whether a watcher may be installed on managers that run tasks. A task there that mounts the host's disk or Docker's socket, or escapes its container, can read the cluster's keys and the watcher's credentials.",
+    ),
   machines: z
     .record(
       label,

@@ -39,15 +39,24 @@ if [ -e ${state} ] || [ -e ${programs} ]; then say found yes; rm -rf ${state} ${
   return field(fields, "found") === "yes";
 }
 
-/** @throws BeltError `guard.watcher` if one of these machines, which are about to get tasks, has a watcher. */
-export function refuseTasksOnWatchers({ watch }: ClusterSpec, names: readonly string[]): void {
-  const watching = compressNames(names.filter((name) => watch?.machines?.includes(name)));
+/** The way out of a refusal of tasks beside a watcher on a manager. */
+export const acceptingTasks = "To accept that risk on managers, set watch.onActiveManagers: true in the cluster file";
+
+/** The machines with an installed watcher that must run no tasks. */
+export function tasklessWatchers({ watch, machines }: Pick<ClusterSpec, "machines" | "watch">): readonly string[] {
+  const isManager = (name: string): boolean => machines.some((one) => one.name === name && one.role === "manager");
+  return (watch?.machines ?? []).filter((name) => !(watch?.onActiveManagers && isManager(name)));
+}
+
+/** @throws BeltError `guard.watcher` if one of these machines, which are about to get tasks, is among {@link tasklessWatchers}. */
+export function refuseTasksOnWatchers(spec: ClusterSpec, names: readonly string[]): void {
+  const watching = compressNames(names.filter((name) => tasklessWatchers(spec).includes(name)));
   if (watching === "") return;
   throw new BeltError(
     "guard.watcher",
     `refusing to allow tasks on ${watching}: a task could read the credentials of the watcher installed there`,
     {
-      hint: `Uninstall the watcher first: ${quoteCommand(["belt", "watch", "uninstall", watching])}`,
+      hint: `${spec.watch?.onActiveManagers ? "Uninstall" : `${acceptingTasks}. Or uninstall`} the watcher first: ${quoteCommand(["belt", "watch", "uninstall", watching])}`,
     },
   );
 }

@@ -23,6 +23,7 @@ export const addedKeys: readonly (readonly string[])[] = [
     "watch.prune",
   ],
   ["backup.volumes.verifyEvery", "pinToData"],
+  ["watch.onActiveManagers"],
 ];
 
 /** What a watcher of this program can read. The version number would not tell: builds between two releases share one. */

@@ -16,7 +16,7 @@ const metrics = { flags: "--metrics <address>", summary: "Let the watcher serve 
 export const watchInstall: CliCommand = {
   usage: "<range...>",
   details:
-    "Copies this program, the cluster's keys and the credentials in this environment to the machines, and runs the watcher there under systemd. belt lists those credentials first, and asks. Only drained managers and machines outside the swarm qualify. The machines are noted in the cluster file, and the firewalls let them reach SSH. Ends when each watcher's heartbeat has arrived. Run it again to update the program, the credentials and the operators.",
+    "Copies this program, the cluster's keys and the credentials in this environment to the machines, and runs the watcher there under systemd. belt lists those credentials first, and asks. Only drained managers and machines outside the swarm qualify, unless watch.onActiveManagers is set. The machines are noted in the cluster file, and the firewalls let them reach SSH. Ends when each watcher's heartbeat has arrived. Run it again to update the program and the credentials.",
   options: [
     dryRun,
     {

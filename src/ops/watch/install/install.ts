@@ -1,7 +1,7 @@
 import path from "node:path";
 import { answerDeadlineMs, type ClusterContext, requireFresh } from "../../../core/context.ts";
 import { memberAddresses } from "../../../core/hosts/firewall/host-firewall.ts";
-import { removeWatcher, watcherFiles } from "../../../core/hosts/watcher-files.ts";
+import { acceptingTasks, removeWatcher, watcherFiles } from "../../../core/hosts/watcher-files.ts";
 import { readSpecText } from "../../../core/load-spec.ts";
 import { type ObservedSwarm, observeSwarm } from "../../../core/observe/observe.ts";
 import { machinesIn } from "../../../core/observe/observed.ts";
@@ -100,12 +100,14 @@ async function requireWithoutTasks(
   { leader }: ObservedSwarm,
   signal: AbortSignal,
 ): Promise<void> {
-  const tasks = await leader.managers.tasks.history(signal);
+  const isAccepted = spec.watch?.onActiveManagers;
+  const tasks = isAccepted ? [] : await leader.managers.tasks.history(signal);
   const faultOf = ({ name, node }: PresentView): string | undefined => {
     const desired = spec.machines.find((machine) => machine.name === name);
     if (desired?.role === "worker" || node?.role === "worker") return "is a worker";
     if (!desired) return "is not in the cluster file";
     if (desired.role !== "manager") return node && "has joined the swarm";
+    if (isAccepted) return undefined;
     if (desired.availability !== "drain") return "does not have availability: drain in the cluster file";
     if (node?.availability !== "drain") return "is not drained";
     return tasks.some(({ nodeId, state }) => nodeId === node.id && state === "running")
@@ -118,7 +120,9 @@ async function requireWithoutTasks(
   });
   if (faults.length === 0) return;
   throw new BeltError("guard.watcher", `${faults.join(", ")}: a task there could read the watcher's credentials`, {
-    hint: "Choose managers with availability: drain, or machines with role: none. After changing the cluster file, run: belt up",
+    hint: isAccepted
+      ? "Choose managers, or machines outside the swarm."
+      : `Choose managers with availability: drain, or machines with role: none. ${acceptingTasks}. After changing that file, run: belt up`,
   });
 }
 
@@ -129,12 +133,19 @@ export async function planInstall(
   options: WatchInstallOptions,
   signal: AbortSignal,
 ): Promise<WatchInstallPlan> {
-  const { handover, file } = await prepare(context, names, options, signal);
+  const { targets, handover, file } = await prepare(context, names, options, signal);
+  const managers = targets.flatMap(({ name, role }) => (role === "manager" ? name : []));
+  const exposed =
+    file.spec.watch?.onActiveManagers && managers.length > 0
+      ? [
+          `watch.onActiveManagers is set: a task on ${compressNames(managers)} that mounts the host's disk or Docker's socket, or escapes its container, can read these credentials.`,
+        ]
+      : [];
   const alone =
     file.spec.watch?.machines?.length === 1
       ? ["A watcher cannot repair the machine that it runs on. Install a second watcher to cover that machine."]
       : [];
-  return { credentials: handover.credentials, notes: [...handover.notes, ...alone], file: file.change };
+  return { credentials: handover.credentials, notes: [...exposed, ...handover.notes, ...alone], file: file.change };
 }
 
 /** An installation by a watcher. The slow copy comes before the lock, which is the watcher's: deploys wait for that, and alerts go on. */
