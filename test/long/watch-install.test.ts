@@ -11,6 +11,7 @@ import { openServerRig, type ServerRig } from "../support/clouds/hetzner/server-
 import { said } from "../support/clouds/real-swarm.ts";
 import { keysOf, openGivenHosts } from "../support/given-hosts.ts";
 import { endingOf, startBelt } from "../support/rig.ts";
+import { image, importImage } from "../support/sleep-image.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 const text = `watch: { restartAfter: 10s }
@@ -238,4 +239,44 @@ groups:
   expect(await hosts.run(box1, "find /opt -name node")).toBe("");
   await belt("down", "metal", "--yes");
   expect(await hosts.run(box1, "ls -R /etc/systemd/system; ls /opt /var/lib")).not.toContain("belt-watch");
+}, 900_000);
+
+it("on an active manager with its own host name and user, backs up a volume of that very host", async () => {
+  await using hosts = await openGivenHosts(["alpha"], "debian-13-docker");
+  await using folder = await temporaryFolder();
+  const [mg1] = hosts.machines;
+  const on = (script) => hosts.run(mg1, script);
+  await on(`rm -rf /etc/docker/beltkit; systemctl enable --now docker; ${importImage}
+useradd -m -p '*' store; mkdir ~store/.ssh; ssh-keygen -qt ed25519 -N '' -f store; cp store.pub ~store/.ssh/authorized_keys`);
+  await mkdir(path.join(folder.path, ".belt"));
+  await writeFile(
+    path.join(folder.path, "cluster.yml"),
+    `version: 1
+name: metal
+provider: ssh
+firewall: { operators: [${mg1.privateAddress.replace(/\d+$/, "1")}/32] }
+watch: { onActiveManagers: true }
+backup:
+  to: ./backups
+  volumes: { every: 1h, to: "sftp://store@127.0.0.1:${mg1.port}/~/backups", hostKey: ${mg1.hostKey} }
+groups:
+  managers: { role: manager, hosts: { mg1: { ${keysOf(mg1)} } } }
+`,
+  );
+  const env = { PATH: hosts.own.env.PATH, BELT_SFTP_KEY: await on("cat store") };
+  const belt = async (...words) => {
+    const run = await startBelt(folder.path, words, { env }).ended;
+    expect(run.code, said(run)).toBe(0);
+    return run.stdout + run.stderr;
+  };
+  await belt("up", "--yes");
+  await on(`docker service create -q --name db --label belt.backup=stop --stop-signal KILL --no-resolve-image \\
+  --mount source=rows,target=/data ${image} /bin/sleep 3600; echo row >/var/lib/docker/volumes/rows/_data/one`);
+  expect(await belt("watch", "install", "mg1", "--yes")).toContain("can read these credentials");
+  const log = () => on("journalctl --unit belt-watch-metal --output cat");
+  await expect.poll(log, { interval: 2000 }).toMatch(/back up (the|all) volumes/);
+  expect(await log()).toMatch(/back up the volumes to .*: done/);
+  expect(await on("docker service ls --format {{.Replicas}}")).toBe("1/1\n");
+  await belt("volume", "verify", "rows");
+  await belt("status", "--check");
 }, 900_000);

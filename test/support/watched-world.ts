@@ -9,6 +9,7 @@ import { accepting } from "./in-world.ts";
 import { JumpingClock } from "./jumping-clock.ts";
 import { temporaryFolder } from "./temporary.ts";
 import { worldHook } from "./world/balancer.ts";
+import { withHaproxy } from "./world/haproxy.ts";
 import { worldConnect } from "./world/host.ts";
 import { worldProvider } from "./world/provider.ts";
 import { changeWorld, holdWorld, readWorld } from "./world/state.ts";
@@ -34,6 +35,7 @@ export async function openWatched(groups: string, api = "off", watch = "notify: 
   const alerts: string[] = [];
   /** The same as the command got them. */
   const sent = [];
+  const proxies = new Map();
   /** What a test does to the calls of belt, by throwing; and to the provider's list. */
   const faults = {
     onCall: (_moment: string, _call: string, _operator: string) => {},
@@ -81,7 +83,7 @@ export async function openWatched(groups: string, api = "off", watch = "notify: 
       alerts.push(`${state}: ${condition}`);
       return { code: 0, stdout: "", stderr: "" };
     };
-    const connect = worldConnect(folder.path, around);
+    const connect = withHaproxy(worldConnect(folder.path, around), proxies);
     const deps = testDependencies(cwd, {
       hostname,
       username,
@@ -198,6 +200,7 @@ export async function openWatched(groups: string, api = "off", watch = "notify: 
       }),
     /** The nodes of a service's tasks; an empty name for each that waits. */
     placesOf: (name) => readWorld(folder.path).tasks.flatMap(({ service, on }) => (service === name ? on : [])),
+    haproxyOn: (name) => proxies.get(readWorld(folder.path).machines[name].machine.hostKey),
     powerOff: (name) =>
       set(name, { machine: { ...readWorld(folder.path).machines[name].machine, state: { kind: "stopped" } } }),
     nowMs: () => clock.now(),

@@ -28,10 +28,10 @@ function checkHealing(tree: MapTree): readonly SpecProblem[] {
     if (at("heal") === undefined) return [];
     if (lookUp(tree, ["watch"]) === undefined)
       return problem("has no effect without a watcher: add watch: {} at the top level of the file");
+    if (textOf(at("heal")) !== "replace") return [];
     if (["none", "bare"].includes(textOf(at("role")) ?? ""))
-      return problem("is only allowed in groups of managers or workers");
-    const isReplaced = textOf(at("heal")) === "replace" && at("hosts") !== undefined;
-    return isReplaced ? problem("existing hosts cannot be replaced: use heal: restart") : [];
+      return problem("machines outside the swarm may hold data, so the watcher never replaces them: use heal: restart");
+    return at("hosts") ? problem("existing hosts cannot be replaced: use heal: restart") : [];
   });
 }
 

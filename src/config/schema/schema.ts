@@ -326,7 +326,7 @@ const group = z.strictObject({
   heal: heal
     .optional()
     .describe(
-      "How far belt watch may go to repair this group's nodes. off only sends alerts; restart starts and restarts machines, and recreates deleted machines; replace also destroys and recreates a machine that stays down. Needs the watch section. Default: restart.",
+      "How far belt watch may go to repair this group's machines. off only sends alerts; restart starts and restarts machines, and recreates deleted machines; replace also destroys and recreates a manager or worker that stays down. Needs the watch section. Default: restart.",
     ),
   overrides: z
     .record(z.string(), override)

@@ -1,4 +1,5 @@
 import { keysIn } from "../../config/read/parse-spec.ts";
+import { isNodeSpec } from "../../config/types.ts";
 import { journalVersion } from "../../state/journal/records.ts";
 import type { Engine, ManagerApi } from "../../swarm/engine.ts";
 import { digest } from "../../util/digest.ts";
@@ -29,6 +30,11 @@ export const addedKeys: readonly (readonly string[])[] = [
 /** What a watcher of this program can read. The version number would not tell: builds between two releases share one. */
 export const ownAbility = { keys: addedKeys.length, journal: journalVersion } as const;
 
+/** Whether a watcher knows machines outside the swarm. An older one erases their attempts and alerts, and refuses `heal` for them. */
+export function healsOutside(record: SharedRecord, id: string): boolean {
+  return abilityOf(record, id).keys >= 3;
+}
+
 /** The id of a watcher that runs in this folder. */
 export function watcherIdOf({ deps, folder }: Pick<Sharing, "deps" | "folder">): string {
   return digest([deps.hostname, folder.path]);
@@ -57,9 +63,12 @@ export async function stalledWatchers(
     const { text } = applied ?? (await readSpecText(context.source, context.deps));
     return keysIn({ file: "", text, env: {}, sets: (applied ?? context).given.sets }, keys);
   };
+  const ofOutside = new Set(
+    context.spec.machines.flatMap((one) => (isNodeSpec(one) ? [] : `groups.${one.group}.heal`)),
+  );
   for (const [id, { who }] of Object.entries(record.watchers)) {
     const { keys, journal, failure } = abilityOf(record, id);
-    const unknown = await keysOfFile(addedKeys.slice(keys).flat());
+    const unknown = await keysOfFile([...addedKeys.slice(keys).flat(), ...(healsOutside(record, id) ? [] : ofOutside)]);
     const unreadable = [
       unknown.length > 0 && `${unknown.join(", ")} in the cluster file`,
       isMigrated &&

@@ -101,6 +101,16 @@ const schema = z.looseObject({
   sending: z.record(z.string(), z.string()).default({}),
   /** The recreated machines that have yet to get their installed watcher back. */
   reinstall: z.array(z.string()).default([]),
+  /**
+   * The machines outside the swarm, by name: the id that was last seen running, who stopped it and when, and whether a watcher has yet
+   * to finish creating it.
+   */
+  outside: z
+    .record(
+      z.string(),
+      z.object({ id: z.string().optional(), stopped: z.string().optional(), isUnfinished: z.boolean().optional() }),
+    )
+    .default({}),
   /** The host keys of machines that a watcher has requested and that are no nodes yet, by name. */
   hostKeys: z.record(z.string(), z.object({ keys: z.array(z.string()), bootstrap: z.array(z.string()) })).default({}),
 });

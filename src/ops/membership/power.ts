@@ -1,5 +1,6 @@
 import { type ClusterContext, emit, type HostKeeper, type LiveCluster, machinesByName } from "../../core/context.ts";
 import { nodesByMachine } from "../../core/observe/identity.ts";
+import { managerOrNone } from "../../core/observe/leader.ts";
 import { managerAmong, managerNow } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import type { Observed } from "../../core/observe/observed.ts";
@@ -56,6 +57,7 @@ export async function changePower(
     await trafficOf(context)?.takeOut({ of: running, reason: "stop" }, signal);
     if (holds) await holdServices(context, holds, signal);
     await markStopped(context, targets, mark, signal);
+    await markStoppedOutside(context, targets, mark, signal);
   }
   await context.journal.recordAssumed(); // that a stopped machine was seen running
   const results = new RunResults(context);
@@ -99,6 +101,29 @@ async function markStopped(
   if (nodes.length === 0) return;
   const marked = ({ labels }: SwarmNode) => ({ labels: { ...labels, [stoppedLabel]: mark } });
   await changeEach(context, { manager: await managerNow(context, signal), nodes }, marked, signal);
+}
+
+/** Machines outside the swarm have no node to label, so their mark is in the watchers' record. */
+async function markStoppedOutside(
+  context: LiveCluster,
+  targets: readonly PresentView[],
+  stopped: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const own = targets.filter(({ role, node }) => !role && !node);
+  if (!context.spec.watch || own.length === 0) return;
+  const { updateRecord } = await import("../../core/shared/record.ts");
+  const marks = Object.fromEntries(own.map(({ name, machine: { id } }) => [name, { id, stopped }]));
+  try {
+    const manager = await managerOrNone(context, signal);
+    if (!manager) throw new BeltError("swarm.no-leader", "no manager answers");
+    await context.lock.assertHeld();
+    await updateRecord(manager, ({ outside }) => ({ outside: { ...outside, ...marks } }), signal);
+  } catch (error) {
+    if (!isBeltError(error, "swarm.no-leader", "state.newer", "state.damaged")) throw error;
+    const message = `a watcher may start ${compressNames(Object.keys(marks))} again, because the stop cannot be recorded: ${error.message}`;
+    emit(context, { event: "note", message });
+  }
 }
 
 /** Changes the power of these machines, and returns those that did not fail. Failures go to the results. */

@@ -6,7 +6,8 @@ import type { FindingReport } from "../../util/finding.ts";
 import { randomHex } from "../../util/random.ts";
 import { type News, withFindings } from "./alerts.ts";
 import { isUp } from "./bookkeeping.ts";
-import { namesOf, type Repair, verbs, type Watched } from "./decide.ts";
+import { isOfSwarm, namesOf, type Repair, verbs, type Watched } from "./decide.ts";
+import { proofOutside } from "./outside.ts";
 import type { Timers } from "./timers.ts";
 
 /*
@@ -105,7 +106,7 @@ interface Seen {
 
 /** Looks at what became of the attempts. A machine is repaired once its node is ready and a container has run on it. */
 export async function conclusionsOf(
-  context: Pick<ClusterContext, "sessions">,
+  context: Pick<ClusterContext, "sessions" | "spec">,
   { record, watched, faultsOf, watcherId, timers }: Seen,
   signal: AbortSignal,
 ): Promise<readonly Conclusion[]> {
@@ -123,12 +124,14 @@ export async function conclusionsOf(
     if (isCut) return openMs >= patienceMs.other ? { name, attempt, failure: "it was interrupted" } : undefined;
     if (!subject.machine || !isUp(subject)) {
       if (subject.state === "held") return { name, attempt };
-      return isOverdue ? { name, attempt, failure: withFindings("its node is not ready", faultsOf(name)) } : undefined;
+      const lack = isOfSwarm(subject) ? "its node is not ready" : "it is not ready";
+      return isOverdue ? { name, attempt, failure: withFindings(lack, faultsOf(name)) } : undefined;
     }
     const wasProbed = failure?.startsWith(`no container runs on ${name}`);
     if (timers.ageMs(`probe ${id}`) < waitMs + (wasProbed ? patienceMs.probe : 0)) return undefined;
     timers.forget(`probe ${id}`);
     try {
+      if (!isOfSwarm(subject)) return { name, attempt, proof: await proofOutside(context, subject.machine, signal) };
       const connection = await context.sessions.connect(subject.machine, answerDeadlineMs, signal);
       const hasRun = await probeContainer(connection, signal);
       const proof = hasRun
@@ -137,6 +140,7 @@ export async function conclusionsOf(
       return { name, attempt, proof };
     } catch (error) {
       signal.throwIfAborted();
+      if (!isOfSwarm(subject) && !isOverdue) return undefined; // HAProxy starts after sshd
       const why = messageOf(error);
       const isNews = failure === undefined || (!wasProbed && why.startsWith("no container runs"));
       return isNews ? { name, attempt, failure: why } : undefined;

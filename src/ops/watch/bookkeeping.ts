@@ -3,7 +3,7 @@ import { ownAbility } from "../../core/shared/older-watchers.ts";
 import { heartbeatMs, type SharedRecord } from "../../core/shared/record.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
-import type { Watched } from "./decide.ts";
+import { isOfSwarm, type Watched } from "./decide.ts";
 import type { Timers } from "./timers.ts";
 
 /** How long the heartbeat of a silent watcher is kept, in milliseconds. */
@@ -33,8 +33,10 @@ export function withFailure({ watchers, abilities }: SharedRecord, id: string, c
   return last ? { abilities: { ...abilities, [id]: { ...ownAbility, atMs: last.atMs, failure } } } : {};
 }
 
-/** Whether a machine runs, and its node is ready. */
-export function isUp({ node, machine, state }: Watched): boolean {
+/** Whether a machine runs, and its node, if it should have one, is ready. */
+export function isUp(subject: Watched): boolean {
+  const { node, machine, state } = subject;
+  if (!isOfSwarm(subject)) return state === "well";
   return (state === "well" || state === "held") && node?.status === "ready" && machine?.state.kind === "running";
 }
 
@@ -51,7 +53,7 @@ export function settled(
   const lasting = Object.entries(tries).flatMap(([name, own]) => {
     const subject = watched.get(name);
     if (!subject || !isUp(subject)) return subject ? [[name, own] as const] : [];
-    return timers.ageMs(`up ${subject.node?.id}`) < forgetMs
+    return timers.ageMs(`up ${(subject.node ?? subject.machine)?.id}`) < forgetMs
       ? [[name, { restarts: own.restarts, creates: 0 }] as const]
       : [];
   });
@@ -61,6 +63,22 @@ export function settled(
     hostKeys: Object.fromEntries(Object.entries(hostKeys).filter(([name]) => unfinished.has(name))),
     lostData: lostData.filter((name) => (watched.get(name)?.state ?? "well") !== "well"),
   };
+}
+
+/** How long a machine that is marked as stopped must be listed as running to lose the mark: longer than a list is kept. */
+const restartedMs = 150_000;
+
+/** The notes on the machines outside the swarm, with those that are seen running now. */
+export function seenOutside({ outside }: SharedRecord, all: readonly Watched[], timers: Timers): Partial<SharedRecord> {
+  const notes = all
+    .filter((one) => !isOfSwarm(one))
+    .flatMap(({ desired: { name }, machine }) => {
+      const note = outside[name];
+      if (machine?.state.kind !== "running" || note?.isUnfinished) return note ? [[name, note] as const] : [];
+      const isMarked = note?.stopped && timers.ageMs(`marked ${name} ${note.stopped}`) < restartedMs;
+      return [[name, isMarked ? note : { id: machine.id }] as const];
+    });
+  return { outside: Object.fromEntries(notes) };
 }
 
 /** The nodes that are marked as stopped, but run again. One that has just been stopped is still listed as ready, so this takes a while. */

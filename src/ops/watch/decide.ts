@@ -1,4 +1,4 @@
-import { type ClusterSpec, isNodeSpec, type NodeSpec, type WatchSpec } from "../../config/types.ts";
+import { type ClusterSpec, isNodeSpec, type MachineSpec, type NodeSpec, type WatchSpec } from "../../config/types.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import { looseNodes } from "../../core/plan/findings.ts";
 import { lostLabel, stoppedLabel } from "../../core/plan/owned-labels.ts";
@@ -11,16 +11,22 @@ import { isMember } from "../../swarm/members.ts";
 import type { FindingReport } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { inNoSwarm } from "../doctor/ladder/fault.ts";
+import { type Pulses, stateOutside } from "./outside.ts";
 import type { Timers } from "./timers.ts";
 
 /** One machine of the cluster file, as the watcher sees it. */
 export interface Watched {
-  readonly desired: NodeSpec;
+  readonly desired: MachineSpec;
   readonly machine: Machine | undefined;
   /** Its swarm node. For a machine that is gone or has not joined, the leftover node of that name. */
   readonly node: SwarmNode | undefined;
   /** `held` by an operator; `unclear` while the provider and the swarm disagree, or either does not know. */
   readonly state: "well" | "held" | "unclear" | "down" | "gone" | "unjoined";
+}
+
+/** Whether a machine belongs in the swarm. */
+export function isOfSwarm({ desired }: Watched): boolean {
+  return isNodeSpec(desired);
 }
 
 /** What the watcher does to one machine. `create` also completes a creation, and `add` creates extras. */
@@ -69,6 +75,8 @@ export interface Situation {
   readonly isEmpty: (node: SwarmNode) => boolean;
   /** What the diagnosis has last found on a machine. */
   readonly faultsOf: (name: string) => readonly FindingReport[];
+  /** Absent while the machines outside the swarm are left alone. */
+  readonly pulseOf?: Pulses["of"] | undefined;
   /** Sentences about the backups of a lost machine's volumes. */
   readonly backupsOf?: (name: string) => string;
 }
@@ -104,8 +112,9 @@ export function decide(situation: Situation, timers: Timers): Decision {
     );
     const names = compressNames(down.map(({ desired }) => desired.name));
     const hold = `${unexplained.length} of the ${all.length} machines in group ${group} are unhealthy, which is too many to repair automatically, so the watcher does not restart ${names}. Find the cause: belt doctor`;
+    const key = `${all.some(isOfSwarm) ? "hold" : "group"} ${group}`; // a hold also stops the scaling
     return [
-      ...(down.length > 0 ? [{ key: `hold ${group}`, wait: hold, alert: hold }] : []),
+      ...(down.length > 0 ? [{ key, wait: hold, alert: hold }] : []),
       ...ill.filter((one) => !down.includes(one)).map((one) => judge(one, { ...situation, isHeld }, timers)),
     ];
   });
@@ -129,17 +138,21 @@ export function decide(situation: Situation, timers: Timers): Decision {
   };
 }
 
-function watchedIn({ spec, observed, record }: Situation): readonly Watched[] {
+function watchedIn({ spec, observed, record, pulseOf }: Situation): readonly Watched[] {
   const views = new Map(observed.machines.map((view) => [view.name, view]));
   const left = new Map(looseNodes(observed).flatMap((node) => (machineOf(node) ? [[machineNameOf(node), node]] : [])));
-  const isDropped = ({ name }: NodeSpec) => record.withheld?.without.includes(name);
+  const isDropped = ({ name }: MachineSpec) => record.withheld?.without.includes(name);
+  // The file does not say how to bring back a node that was joined by hand.
+  const isOutside = ({ name }: MachineSpec) => !views.get(name)?.node && !left.has(name);
   return spec.machines
-    .filter(isNodeSpec)
+    .filter((one) => isNodeSpec(one) || (pulseOf && isOutside(one)))
     .filter((one) => !isDropped(one))
     .map((desired) => {
       const { machine, node: own } = views.get(desired.name) ?? {};
       const node = own ?? left.get(desired.name);
       const state = (): Watched["state"] => {
+        if (!isNodeSpec(desired))
+          return stateOutside(machine, record.outside[desired.name], pulseOf?.(desired.name, machine));
         // The watcher itself drains a lost node, and its successor until the data is back.
         const isOwn = node && (lostLabel in node.labels || (record.lostData.includes(desired.name) && isDead(node)));
         const isDrained = node && node.availability !== desired.availability && !isOwn;
@@ -159,8 +172,9 @@ function isDead(node: SwarmNode): boolean {
 }
 
 /** Whether somebody has taken a machine out of the swarm, which no restart undoes. */
-export function hasLeft({ desired: { name }, state }: Watched, { faultsOf, record, extras }: Situation): boolean {
-  if (record.tries[name]?.creates || extras.has(name)) return false;
+export function hasLeft({ desired, state }: Watched, { faultsOf, record, extras }: Situation): boolean {
+  const { name } = desired;
+  if (!isNodeSpec(desired) || record.tries[name]?.creates || extras.has(name)) return false;
   return state === "unjoined" || (state === "down" && faultsOf(name).some(({ cause }) => cause === inNoSwarm));
 }
 
@@ -172,6 +186,14 @@ function remedyFor({ desired, machine }: Watched, { faultsOf, record }: Situatio
     return undefined;
   const isEngine = own.some(({ rung, byHand }) => !byHand && (rung === "engine" || rung === "membership"));
   return machine?.given || (isEngine && !record.tries[desired.name]?.restarts) ? "restart-engine" : "restart";
+}
+
+function factOf({ desired, state }: Watched, { spec, record }: Situation): string {
+  if (state === "down") return "is down";
+  if (isNodeSpec(desired)) return state === "gone" ? "is gone" : "is not in the swarm";
+  if (state !== "gone") return "is not set up";
+  const mayHaveKept = record.outside[desired.name]?.id && !desired.host && spec.balancer?.on !== desired.group;
+  return mayHaveKept ? "is gone, with any data on its system disk" : "is gone";
 }
 
 interface Verdict {
@@ -189,7 +211,7 @@ function judge(subject: Watched, situation: Situation & { readonly isHeld: boole
   const { restarts = 0, creates = 0, restarted } = record.tries[name] ?? {};
   const heal = watch.heal[group] ?? "restart";
   const key = `machine ${name}`;
-  const fact = `${name} ${{ down: "is down", gone: "is gone" }[state as string] ?? "is not in the swarm"}`;
+  const fact = `${name} ${factOf(subject, situation)}`;
   const isCertain = state === "gone" && node !== undefined;
   const isLasting = timers.ageMs(`ill ${name}`) >= watch.restartAfterMs || isCertain || restarts + creates > 0;
   // Each attempt, including another watcher's, restarts the timer.
@@ -225,6 +247,9 @@ function judge(subject: Watched, situation: Situation & { readonly isHeld: boole
     if (creates >= maxAttempts) return givenUp();
     return after(isCertain && creates === 0 ? 0 : Math.max(backOff(creates), settleMs), "create");
   }
+  const mayWork = machine?.state.kind === "running" && situation.pulseOf?.(name, machine) !== "dead";
+  if (!isOfSwarm(subject) && (host || mayWork))
+    return leave("the watcher does not restart it, because only its SSH is known to fail. Find the cause: belt doctor");
   const remedy = remedyFor(subject, situation);
   if (!remedy)
     return {

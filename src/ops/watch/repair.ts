@@ -1,3 +1,4 @@
+import { isNodeSpec } from "../../config/types.ts";
 import type { ClusterContext } from "../../core/context.ts";
 import { lostDataNote } from "../../core/data/homes.ts";
 import type { ObservedSwarm } from "../../core/observe/observe.ts";
@@ -5,6 +6,8 @@ import { enforce, judgeNode } from "../../core/plan/guards.ts";
 import { lostDataLabel, lostLabel } from "../../core/plan/owned-labels.ts";
 import { propose } from "../../core/plan/proposal.ts";
 import { inheritsDisks } from "../../core/resources/disks/find.ts";
+import { optionalHoldings } from "../../core/resources/holdings.ts";
+import { notePlaces } from "../../core/resources/keep.ts";
 import type { Approval } from "../../core/run/approval.ts";
 import { cautious } from "../../core/run/overrides.ts";
 import type { RunResults } from "../../core/run/results.ts";
@@ -14,6 +17,7 @@ import type { Machine } from "../../providers/provider.ts";
 import type { KnownHosts } from "../../ssh/known-hosts.ts";
 import { isMember } from "../../swarm/members.ts";
 import { Mutex } from "../../util/async/concurrency.ts";
+import { BeltError } from "../../util/errors.ts";
 import { enforcePreflight } from "../apply/preflight.ts";
 import { applyFile } from "../apply/up.ts";
 import { forecastData, refuseDataLoss } from "../drain/data-guard.ts";
@@ -48,7 +52,7 @@ export async function makeRepair(context: ClusterContext, repairing: Repairing, 
   const { name } = desired;
   const manager = observed.leader.managers;
   if (["start", "restart", "restart-engine"].includes(action) && machine) {
-    await holdStranded(context, { manager, coming: desired }, signal);
+    if (isNodeSpec(desired)) await holdStranded(context, { manager, coming: desired }, signal);
     return await restart(context, machine, repairing, signal);
   }
 
@@ -93,8 +97,33 @@ export async function makeRepair(context: ClusterContext, repairing: Repairing, 
     await holding.run(() => holdStranded(context, { manager, coming, hostname }, inner));
   };
   const sharing = { ...context, beforeJoin, knownHosts: { ...context.knownHosts, pin } };
+  if (!isNodeSpec(desired)) return await createOutside(sharing, repairing, signal);
   const only = namesOf(repair).map((one) => ({ machine: one }));
   await applyFile(sharing, { ...approval, only, save: async () => {} }, results, signal);
+}
+
+/** Creates a machine outside the swarm, or finishes that. No node shows whether its setup has ended, so the record does. */
+async function createOutside(
+  context: ClusterContext,
+  { repair: { desired }, observed, record, results }: Repairing,
+  signal: AbortSignal,
+): Promise<void> {
+  const { name, group, disks } = desired;
+  const note = (own: SharedRecord["outside"][string]) =>
+    updateRecord(observed.leader.managers, ({ outside }) => ({ outside: { ...outside, [name]: own } }), signal);
+  // It cannot be kept drained until its data is back.
+  if (disks && !record.outside[name]?.isUnfinished && !(await inheritsDisks(context, desired, signal)))
+    throw new BeltError("guard.data", `${name} would get an empty data disk. To create it anyway: belt up`);
+  // The balancer may have been set up from another folder, and its last machine has taken the configuration along.
+  if (context.spec.balancer?.on === group)
+    await notePlaces(
+      context,
+      (await optionalHoldings(context)).filter(({ kind }) => kind === "balancer"),
+    );
+  await note({ isUnfinished: true });
+  const only = [{ machine: name, inspected: true } as const];
+  const [made] = await applyFile(context, { ...approval, only, save: async () => {} }, results, signal);
+  if (made && results.failures.length === 0) await note({ id: made.id });
 }
 
 /** Restarts the engine, or the machine if it has a power switch. Its node is dead already, so the quorum loses nothing. */

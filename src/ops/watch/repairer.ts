@@ -1,4 +1,4 @@
-import type { ClusterSpec } from "../../config/types.ts";
+import { type ClusterSpec, isNodeSpec } from "../../config/types.ts";
 import type { ClusterContext } from "../../core/context.ts";
 import { type ObservedSwarm, observeSwarm } from "../../core/observe/observe.ts";
 import { conclude } from "../../core/run/outcome.ts";
@@ -85,7 +85,7 @@ export class Repairer {
           const record = await open(repair, signal);
           const { action, desired, machine, node } = repair;
           await context.lock.assertHeld();
-          if (action === "remove" && machine && node)
+          if (action === "remove" && machine && node && isNodeSpec(desired))
             kept = await removeExtra(
               { ...context, spec },
               { manager, desired, machine, node, workload },

@@ -7,6 +7,7 @@ import type { Condition } from "../doctor/condition.ts";
 import type { HealthReading } from "../doctor/health.ts";
 import { noteEndings } from "../drain/note-endings.ts";
 import { isUnseen, noteData } from "./note-data.ts";
+import { Pulses } from "./outside.ts";
 import type { Workload } from "./scale.ts";
 import { UnfitNodes } from "./unfit-nodes.ts";
 
@@ -25,6 +26,7 @@ const everyMs = { health: 60_000, replaceable: 300_000, all: 1_800_000 };
 export class Survey {
   workload: Workload = { services: [], history: [] };
   readonly unfit = new UnfitNodes();
+  readonly pulses = new Pulses();
   readonly #health: HealthReader;
   readonly #askedMs = new Map<keyof typeof everyMs, number>();
   #found = { disks: [] as readonly Condition[], others: [] as readonly Condition[] };
@@ -75,7 +77,10 @@ export class Survey {
     };
     // Of thousands of nodes, few stay connected: each is asked for its data together with its disks.
     const visit = asksAll && mayWrite ? (machine: Machine) => ask(machine).catch(() => {}) : undefined;
-    const found = await this.#health(context, observed, { allDisks: asksAll, visit }, signal);
+    const [found] = await Promise.all([
+      this.#health(context, observed, { allDisks: asksAll, visit }, signal),
+      this.pulses.refresh(context, observed, signal),
+    ]);
     const { disks = [], others = [] } = Object.groupBy(found, ({ name }) => (name === "disks" ? name : "others"));
     this.#found = { others, disks: asksAll ? disks : this.#found.disks };
     await workload();

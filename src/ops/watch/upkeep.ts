@@ -12,7 +12,6 @@ import { cautious } from "../../core/run/overrides.ts";
 import { RunResults } from "../../core/run/results.ts";
 import { underLock, type Work } from "../../core/run/under-lock.ts";
 import type { SharedRecord } from "../../core/shared/record.ts";
-import { trafficOf } from "../../core/traffic/traffic-of.ts";
 import { LockHeld } from "../../state/lock/folder-lock.ts";
 import type { Outcome } from "../../state/result.ts";
 import type { SwarmService } from "../../swarm/engine.ts";
@@ -175,9 +174,9 @@ export class Upkeep implements AsyncDisposable {
     const following = this.#following;
     if (!(await following.isDue(context, keeping, outer))) return undefined;
     const work: Work = async ({ signal }) => {
-      await observeSwarm(context, signal); // takes the lock in the swarm
+      const observed = await observeSwarm(context, signal); // takes the lock in the swarm
       await context.lock.assertHeld();
-      await trafficOf(context)?.follow(signal);
+      this.#news.push(...(await following.follow(context, observed, signal)));
       return conclude(context, new RunResults(context), [], "belt up");
     };
     const run = async (signal: AbortSignal): Promise<undefined> => {
@@ -185,7 +184,7 @@ export class Upkeep implements AsyncDisposable {
       following.done();
     };
     const stopped = keeping.conditions.flatMap(({ code, machines = [] }) =>
-      code === "balancer.proxy-stopped" ? machines : [],
+      code === "balancer.proxy-stopped" && following.startsProxies ? machines : [],
     );
     return {
       what: stopped.length > 0 ? `start HAProxy on ${stopped.join(", ")}` : "send traffic to the machines in service",

@@ -7,7 +7,7 @@ import { querySwarm, readingDeadlineMs, type SwarmAnswer } from "../../core/obse
 import { stoppedLabel } from "../../core/plan/owned-labels.ts";
 import { healthLine, swarmHealth } from "../../core/plan/swarm-health.ts";
 import { learnHostKeys } from "../../core/shared/host-keys.ts";
-import { watcherIdOf } from "../../core/shared/older-watchers.ts";
+import { healsOutside, watcherIdOf } from "../../core/shared/older-watchers.ts";
 import { heartbeatMs, livingWatchers, readRecord, type SharedRecord, updateRecord } from "../../core/shared/record.ts";
 import { type Revision, readRevision } from "../../core/shared/revision.ts";
 import type { ManagerApi, SwarmNode } from "../../swarm/engine.ts";
@@ -23,9 +23,9 @@ import { diagnose } from "../doctor/ladder/diagnose.ts";
 import { AbandonedPauses } from "./abandoned-pauses.ts";
 import { type News, newsOf, subjectOf, type Wrong, withFindings } from "./alerts.ts";
 import { conclusionsOf, isCreation } from "./attempts.ts";
-import { settled, startedAgain, withFailure, withHeartbeat } from "./bookkeeping.ts";
+import { seenOutside, settled, startedAgain, withFailure, withHeartbeat } from "./bookkeeping.ts";
 import { beat } from "./channels.ts";
-import { type Decision, decide, namesOf, type Repair } from "./decide.ts";
+import { type Decision, decide, isOfSwarm, namesOf, type Repair } from "./decide.ts";
 import { Flapping } from "./flapping.ts";
 import { MachineList } from "./machine-list.ts";
 import { Metrics } from "./metrics.ts";
@@ -120,6 +120,8 @@ export class Watcher implements AsyncDisposable {
   /** For `once`: whether a repair was made, and whether its result is still pending. */
   #progress = { hasRepaired: false, isAwaiting: false };
   #isClusterGone = false;
+  /** Whether all living watchers know machines outside the swarm. */
+  #healsOutside = false;
 
   constructor(context: ClusterContext, options: Watching) {
     this.#own = context;
@@ -221,14 +223,18 @@ export class Watcher implements AsyncDisposable {
     const { manager, observed, nowMs, busy } = seen;
     const context = this.#context;
     await this.#volumeBackups.read(context, manager, signal);
+    this.#healsOutside = livingWatchers(seen.record, nowMs).every(
+      (id) => id === this.#id || healsOutside(seen.record, id),
+    );
     const decision = await this.#decide(observed, seen.record, signal);
     const { watched, waits } = decision;
+    const nodes = watched.filter(isOfSwarm);
     const repair = this.#repairer.next(decision.due);
     const paused = seen.record.pausedBy && `paused by ${seen.record.pausedBy}; to continue: belt watch resume`;
     const hindrance = paused || busy || this.#list.error;
     const wrong = this.#currentProblems(decision, seen, paused || this.#list.error);
     const seenMs = context.deps.clock.now();
-    Object.assign(this.metrics, { seenMs, isBlind: false, watched, conditions: wrong.conditions.size });
+    Object.assign(this.metrics, { seenMs, isBlind: false, watched: nodes, conditions: wrong.conditions.size });
     this.#reporter.state("waits", hindrance ? [hindrance] : [...waits, ...this.#faults.map(findingLine)]);
     if (this.#options.dryRun)
       return this.#reporter.state("repairs", repair && !hindrance ? [`would ${textOf(repair)}`] : []);
@@ -247,7 +253,7 @@ export class Watcher implements AsyncDisposable {
     if (repair) await this.#repair(repair, turn, signal);
     const isWell =
       !repair &&
-      watched.every(({ state }) => state === "well") &&
+      nodes.every(({ state }) => state === "well") &&
       this.#survey.conditions.every(({ name, kind }) => name !== "services" || kind === "warning");
     const { revision } = seen;
     const keeping = {
@@ -443,10 +449,11 @@ export class Watcher implements AsyncDisposable {
       backupsOf: (name: string) => this.#volumeBackups.advice(name),
       isEmpty: (node: SwarmNode) => isSeenEmpty(node, workload.history),
       faultsOf: this.#faultsOf,
+      pulseOf: this.#healsOutside ? this.#survey.pulses.of : undefined,
     };
     const healing = decide(situation, this.#timers);
     if (extras.length === 0 || [...healing.alerts.keys()].some((key) => key.startsWith("hold "))) return healing;
-    const scaling = decideScaling(situation, healing.watched, workload, this.#timers);
+    const scaling = decideScaling(situation, healing.watched.filter(isOfSwarm), workload, this.#timers);
     const {
       repair,
       alerts,
@@ -527,6 +534,7 @@ export class Watcher implements AsyncDisposable {
       return {
         ...withHeartbeat(before, { id: this.#id, who: `${deps.username} on ${deps.hostname}`, nowMs }),
         ...(isCurrent && !busy && settled(before, watched, { timers, forgetMs })),
+        ...(isCurrent && !busy && this.#healsOutside && !this.#list.error && seenOutside(before, watched, timers)),
         news: isCurrent ? newsOf(before, wrong).filter(isTold) : [],
       };
     };
@@ -539,6 +547,7 @@ export class Watcher implements AsyncDisposable {
     const decideAgain: Turn["decideAgain"] = async (seen, record, signal) => {
       const manager = seen.leader.managers;
       await this.#survey.readWorkload(manager, signal);
+      if (!isOfSwarm(decided)) await this.#survey.pulses.refresh(turn.context, seen, signal);
       const { workload } = this.#survey;
       const { machine, node } = seen.machines.find(({ name }) => name === decided.desired.name) ?? {};
       // Check an extra's data and containers once more before removing it.

@@ -169,7 +169,7 @@ export class Haproxy implements BalancerDriver {
 
   #pending(scope: ResourceScope, found: Survey, setup: Setup): readonly string[] {
     const wanted = { ...setup, servers: this.#readdressed(scope, setup.servers) };
-    const skipped = scope.onlyFollows ? blockedIn(found) : [];
+    const skipped = scope.onlyFollows ? this.#leftToUp(found) : [];
     const behind = found.hosts.filter(
       ({ machine, reading }) => !isInStep(reading, wanted) && !skipped.includes(machine.name),
     );
@@ -181,6 +181,13 @@ export class Haproxy implements BalancerDriver {
       const more = some.some(({ reading }) => isEditedByHand(reading)) ? undoesEdit : "";
       return `${verb} HAProxy on ${compressNames(some.map(({ machine }) => machine.name))}${more}`;
     });
+  }
+
+  /** The machines that a change of targets skips. With `heal: off`, it starts no HAProxy that has stopped. */
+  #leftToUp(found: Survey): readonly string[] {
+    const unhealed = this.#context.spec.watch?.heal[this.#on] === "off" ? found.hosts : [];
+    const stopped = unhealed.filter(({ reading }) => reading.text !== undefined && reading.running === undefined);
+    return [...blockedIn(found), ...stopped.map(({ machine }) => machine.name)];
   }
 
   /** The servers at the addresses that their machines have now. A machine that is off may have none. */
@@ -206,7 +213,7 @@ export class Haproxy implements BalancerDriver {
       ? before.revision
       : Math.max(before.revision + 1, Math.floor(this.#context.deps.clock.now()));
     const setup = { ...changed, revision };
-    const skipped = settings ? [] : blockedIn(found);
+    const skipped = settings ? [] : this.#leftToUp(found);
     const results = await mapBounded(found.hosts, concurrency, async (host) => {
       if (skipped.includes(host.machine.name)) return host;
       const isDue = (setsUp || host.reading.text !== undefined) && !isInStep(host.reading, setup);
