@@ -256,7 +256,9 @@ describe("the balancer's own machines", () => {
       await world.minutes(2);
       expect(world.stopped.size).toBe(0);
     }
-    expect(world.alerts).toEqual([expect.stringContaining("sudo systemctl disable --now nginx.service && belt up")]);
+    const alertsOf = (name) => world.alerts.filter((one) => one.includes(name));
+    expect(alertsOf("lb1")).toEqual([expect.stringContaining("sudo systemctl disable --now nginx.service && belt up")]);
+    expect(alertsOf("lb2").map((one) => one.split(":")[0])).toEqual(["begins", "ends", "begins", "ends"]);
   });
 });
 

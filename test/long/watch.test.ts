@@ -168,3 +168,21 @@ it("belt watch adds the workers that waiting tasks need at once, sits out a swin
   const repairs = (await watcher.ended).stdout.match(/(?<=(repairs|error) +)\S+ \S+/g);
   expect(repairs.sort()).toEqual(["create node[2:4]:", "remove node2:", "remove node3:", "remove node4:"]);
 });
+
+it("belt watch starts HAProxy, and recreates its only machine", async () => {
+  await using cluster = await openWatchedRig(
+    "edge",
+    "restartAfter: 10s",
+    `  managers: { role: manager, machines: mg1 }
+  edge: { role: none, machines: lb1 }
+balancer: { on: edge, groups: [managers], ports: [80] }`,
+  );
+  const { rig, alerts } = cluster;
+  await (await rig.machine("lb1")).script("systemctl stop haproxy");
+  await rig.belt("watch", "--once");
+  expect(alerts).toEqual(["HAProxy does not run on lb1", "resolved: HAProxy on lb1 was started, and runs"]);
+  await removeAtProvider(cluster.cwd, rig.name, "lb1");
+  rig.start("watch");
+  await expect.poll(() => alerts).toContain("resolved: lb1 was recreated, and HAProxy runs on it");
+  expect((await rig.belt("plan")).stdout).toContain("No changes");
+});
