@@ -142,3 +142,14 @@ it("an older watcher, which would erase the attempts, holds these repairs up, an
   await cluster.minutes(3);
   expect(cluster.news()).toEqual(["create box1"]);
 });
+
+it("a machine is not recreated with settings that have failed on it", async () => {
+  await using cluster = await watched(boxes("role: none"));
+  cluster.set("box1", { isStubborn: true });
+  await cluster.ann.describe(`watch: { ${settings} }\n${boxes("role: none, host: { hooks: { afterReach: fail } }")}`);
+  expect((await cluster.ann.up()).failures).toHaveLength(1);
+  cluster.news();
+  cluster.destroy("box1");
+  await cluster.minutes(5);
+  expect(cluster.news()).toEqual(["create box1"]);
+});

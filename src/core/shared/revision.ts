@@ -342,8 +342,8 @@ function setsUpAlike(before: ClusterSpec, now: ClusterSpec): boolean {
     engine,
     host,
   });
-  const ownOf = (spec: ClusterSpec) => {
-    const all = [...spec.machines, ...(spec.extras ?? [])].filter(isNodeSpec);
+  const ownOf = (spec: ClusterSpec, onlyNodes: boolean) => {
+    const all = [...spec.machines, ...(spec.extras ?? [])].filter((one) => !onlyNodes || isNodeSpec(one));
     const each = new Map(all.map((one) => [[one.group, one.provider, one.image].join(), one]));
     return [...each.values()].map(({ group, provider, image }) => ({
       provider,
@@ -351,11 +351,12 @@ function setsUpAlike(before: ClusterSpec, now: ClusterSpec): boolean {
       host: spec.groupHosts?.[group],
     }));
   };
-  const known = ownOf(before);
-  return (
-    sameWithSecrets(common(before), common(now)) &&
-    ownOf(now).every((one) => known.some((other) => sameWithSecrets(one, other)))
-  );
+  // What has passed only outside the swarm proves nothing for a node.
+  const areKnown = (onlyNodes: boolean): boolean => {
+    const known = ownOf(before, onlyNodes);
+    return ownOf(now, onlyNodes).every((one) => known.some((other) => sameWithSecrets(one, other)));
+  };
+  return sameWithSecrets(common(before), common(now)) && areKnown(true) && areKnown(false);
 }
 
 /**

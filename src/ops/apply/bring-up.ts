@@ -204,7 +204,7 @@ async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Pro
       : await shared.firewalls.keepOnly(session, signal);
     shared.restarts.passed(task.name);
     const { node, existed } = task;
-    if (node) await shared.firewalls.others(signal);
+    if (node || machine.group === context.spec.balancer?.on) await shared.firewalls.others(signal);
     const settings = node && facts && (await settingsOf(shared, session, facts));
     const entry = node &&
       facts && { ...shared, session, node, facts, existed, canRecover, settings, before: reading?.outside };

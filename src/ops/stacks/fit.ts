@@ -1,4 +1,5 @@
 import { type ClusterSpec, isNodeSpec } from "../../config/types.ts";
+import { tasklessWatchers } from "../../core/hosts/watcher-files.ts";
 import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import { roomIn, usualSize } from "../../core/plan/address-pools.ts";
 import { opensPort } from "../../core/plan/open-ports.ts";
@@ -57,7 +58,7 @@ function unplaced(setting: Setting, { spec, changed }: StackPlan["writes"][numbe
     return [warning("placement.drained-nodes", name, message, fix)];
   }
   const held = matching.filter(({ status }) => status === "ready");
-  const watchers = setting.cluster.watch?.machines ?? [];
+  const watchers = tasklessWatchers(setting.cluster);
   const [chosen] = [...held.filter((node) => !watchers.includes(machineNameOf(node))), ...held];
   const states = Map.groupBy(matching, ({ status, availability }) =>
     status !== "ready" ? "down" : availability === "drain" ? "drained" : "paused",
