@@ -18,13 +18,14 @@ import { type ClusterFolder, clusterFolder, clusterNames, type Home } from "../s
 import { type Journal, openJournal } from "../state/journal/journal.ts";
 import type { Given, JournalState } from "../state/journal/state.ts";
 import { Keyring } from "../state/keys/keyring.ts";
-import { operatorHere } from "../state/keys/keys.ts";
+import { authorityFile, operatorHere } from "../state/keys/keys.ts";
 import { UnlockKeys } from "../state/keys/unlock-keys.ts";
 import { Vault } from "../state/keys/vault.ts";
 import { HeldLock } from "../state/lock/cluster-lock.ts";
 import { fromStored } from "../state/stored-spec.ts";
 import { once } from "../util/async/concurrency.ts";
 import { BeltError, isBeltError, messageOf } from "../util/errors.ts";
+import { readTextIfThere } from "../util/fs/files.ts";
 import { quoteArgument } from "../util/process/shell.ts";
 import { randomHex } from "../util/random.ts";
 import { clusterOn } from "./cluster.ts";
@@ -258,6 +259,7 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
     vault,
     keyring,
     hostKeys: (name) => knownHosts.keysOf(name),
+    trust: { ...knownHosts, authorityPem: () => readTextIfThere(authorityFile(folder)) },
     clock: deps.clock,
     isNew: ({ name, given }) => !given && !journal.state.met.has(name),
     asOperator: operatorLogin(deps),
@@ -271,6 +273,7 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
     folder: path.join(folder.providers, provider),
     hostKeys: (name) => knownHosts.keysOf(name),
     connect: (machine, signal) => sessions.connect(machine, hostAnswerMs, signal),
+    hasMachines: isKnown,
     unlockKeys: () => sessions.unlockKeys(),
     patienceMs: (machine) => sessions.patienceMs([machine]),
     isKeyRestored: async () => (await keyring.rotations()).isRestored === true,

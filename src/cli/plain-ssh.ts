@@ -2,9 +2,14 @@ import path from "node:path";
 import type { Cluster } from "../api/types.ts";
 import { addressFromHere, jumpTo } from "../core/machine-address.ts";
 import type { MachineView } from "../core/observe/observed.ts";
+import { unpinned } from "../core/shared/host-keys.ts";
 import { type SshConfigFiles, type SshConfigHost, sshConfigText } from "../ssh/config.ts";
+import { openKnownHosts } from "../ssh/known-hosts.ts";
+import { mapBounded } from "../util/async/concurrency.ts";
 import { BeltError } from "../util/errors.ts";
 import type { CliContext } from "./context.ts";
+
+const maxAtOnce = 64;
 
 /** Refuses to point another program at encrypted keys. @throws BeltError `state.locked` */
 export async function refuseLocked({ name, keys }: Cluster, program: string, instead: string): Promise<void> {
@@ -24,11 +29,24 @@ export function plainHost({ spec }: Cluster, { name, machine }: MachineView): re
   return [{ names: [name], address, port, user, hostKeyAlias: name, ...(jump === undefined ? {} : { jump }) }];
 }
 
-/** The cluster's key and known hosts, by absolute path. @throws BeltError `state.locked` if the key is encrypted. */
-export async function plainFiles(context: CliContext, cluster: Cluster): Promise<SshConfigFiles> {
+/** The cluster's key and known hosts, by absolute path, for these machines. @throws BeltError `state.locked` if the key is encrypted. */
+export async function plainFiles(
+  context: CliContext,
+  cluster: Cluster,
+  views: readonly MachineView[],
+): Promise<SshConfigFiles> {
   await refuseLocked(cluster, "OpenSSH", "belt ssh");
   const folder = path.resolve(context.io.cwd, cluster.folder);
-  return { identity: path.join(folder, "keys", "ssh"), knownHosts: path.join(folder, "known_hosts") };
+  const knownHosts = path.join(folder, "known_hosts");
+  if (await context.io.host.exists(knownHosts)) {
+    // OpenSSH cannot verify a machine that somebody else has created. belt's first login does, and pins its key.
+    const running = views.flatMap(({ machine }) =>
+      machine?.state.kind === "running" && !machine.given ? machine : [],
+    );
+    const strangers = await unpinned({ knownHosts: openKnownHosts(knownHosts) }, running);
+    await mapBounded(strangers, maxAtOnce, ({ name }) => cluster.machines.connect(name, context.signal));
+  }
+  return { identity: path.join(folder, "keys", "ssh"), knownHosts };
 }
 
 /** The ssh_config(5) for these machines. @throws BeltError `state.locked` if the key is encrypted. */
@@ -38,5 +56,5 @@ export async function plainConfig(
   views: readonly MachineView[],
 ): Promise<string> {
   const hosts = views.flatMap((view) => plainHost(cluster, view));
-  return sshConfigText(hosts, await plainFiles(context, cluster));
+  return sshConfigText(hosts, await plainFiles(context, cluster, views));
 }

@@ -3,6 +3,7 @@ import type { Machine } from "../providers/provider.ts";
 import { connectWithin, type WaitOptions } from "../ssh/connect-within.ts";
 import type { Connection, Target } from "../ssh/connection.ts";
 import { ConnectionPool } from "../ssh/connection-pool.ts";
+import type { KnownHosts } from "../ssh/known-hosts.ts";
 import type { OwnHost } from "../ssh/openssh/own-host.ts";
 import type { OnWaiting } from "../ssh/waiting.ts";
 import type { Dependencies } from "../state/dependencies.ts";
@@ -13,9 +14,10 @@ import { overSsh } from "../swarm/api/dial.ts";
 import type { NameNode } from "../swarm/api/nodes.ts";
 import type { Engine } from "../swarm/engine.ts";
 import type { Clock } from "../util/async/clock.ts";
-import { BeltError } from "../util/errors.ts";
+import { BeltError, isBeltError } from "../util/errors.ts";
 import { guardChange, guardCommand, isReadOnly } from "../util/read-only.ts";
 import type { Secret } from "../util/secret.ts";
+import { claimIn, type HostClaim, readProof, supersedes } from "./hosts/host-proof.ts";
 import { addressFromHere, jumpTo } from "./machine-address.ts";
 import { Setbacks } from "./setbacks.ts";
 
@@ -82,6 +84,8 @@ interface SessionsOptions {
   readonly keyring?: Pick<Keyring, "noteLogin" | "otherKeysOf">;
   /** The pinned host keys of a machine, by its name. */
   readonly hostKeys: (name: string) => Promise<readonly string[]>;
+  /** The pins and the CA's certificates, to verify machines that another copy of the cluster has created. */
+  readonly trust?: Pick<KnownHosts, "idOf" | "pinFor"> & { readonly authorityPem: () => Promise<string | undefined> };
   readonly clock: Clock;
   /** Whether a machine has yet to answer for the first time, and so may be booting. By default, each may. */
   readonly isNew?: (machine: Machine) => boolean;
@@ -316,8 +320,10 @@ export class Sessions implements AsyncDisposable {
     const { given } = machine;
     if (given && !given.taken) return await attempt(() => this.#options.asOperator(machine, given.way, signal));
     if (!address) throw new BeltError("machine.missing", `${machine.name} has no address yet`, { retryable: true });
-    const { keyring, hostKeys, privateKey } = this.#options;
-    const pinned = await hostKeys(machine.name);
+    const { keyring, hostKeys, privateKey, trust } = this.#options;
+    const [ofName, pinnedId] = await Promise.all([hostKeys(machine.name), trust?.idOf(machine.name)]);
+    // A predecessor's key does not count. An adopted host tells its id only after the login.
+    const pinned = given || (pinnedId ?? machine.id) === machine.id ? ofName : [];
     const target: Target = {
       name: machine.name,
       address,
@@ -332,9 +338,41 @@ export class Sessions implements AsyncDisposable {
       }),
     };
     const isRunning = !this.#setbacks.isBooting(machine);
-    const connection = await attempt(() => this.#options.reach(target, deadlineMs, signal, { isRunning, onAlive }));
+    const reach = (change?: Partial<Target>) =>
+      this.#options.reach({ ...target, ...change }, deadlineMs, signal, { isRunning, onAlive });
+    let learnedId = pinned.length === 0 ? machine.id : undefined;
+    const connection = await attempt(() =>
+      reach().catch(async (refusal: unknown) => {
+        if (!isBeltError(refusal, "ssh.host-key") || (pinnedId === machine.id && !given)) throw refusal;
+        const claim = await this.#claimOf(machine, reach, deadlineMs, signal).catch((error: unknown) => {
+          const isSilent = target.hostKeys.length === 0 && isBeltError(error, "ssh.unreachable");
+          throw signal.aborted || isSilent ? error : refusal;
+        });
+        if (!claim || !supersedes(claim, machine, pinnedId)) throw refusal;
+        learnedId = claim.id;
+        return await reach({ hostKeys: [claim.hostKey] });
+      }),
+    );
+    // A folder that cannot be written verifies the machine again next time.
+    if (learnedId !== undefined) await trust?.pinFor(machine.name, learnedId, connection.hostKey).catch(() => {});
     if (!keys) await keyring?.noteLogin(machine, connection.otherKey !== undefined);
     return connection;
+  }
+
+  /** What the CA has signed of a machine, fetched from whoever answers at its address. A login's signature is void in any other session. */
+  async #claimOf(
+    machine: Machine,
+    reach: (change: Partial<Target>) => Promise<Connection>,
+    deadlineMs: number,
+    signal: AbortSignal,
+  ): Promise<HostClaim | undefined> {
+    const authorityPem = await this.#options.trust?.authorityPem();
+    if (authorityPem === undefined) return undefined;
+    // A stranger's refusal must not be remembered as the machine's.
+    const stranger = { ...machine, id: `unverified ${machine.id}` };
+    const dial = () => reach({ hostKeys: [], isUnverified: true });
+    await using connection = await this.#setbacks.attempt(stranger, deadlineMs, signal, dial);
+    return claimIn(await readProof(connection, signal), machine, authorityPem);
   }
 
   #jumpTo(machine: Machine, address: string): OwnHost | undefined {

@@ -24,6 +24,8 @@ export interface Authority {
   issueServer(names: readonly string[], addresses: readonly string[]): Credential;
   /** Issues a client certificate for a year, or for `days`. @throws BeltError `state.no-authority`, as `issueServer` does */
   issueClient(commonName: string, days?: number): Credential;
+  /** Signs a text as the CA of the engines: ECDSA with SHA-256, in base64. @throws BeltError `state.no-authority` */
+  sign(text: string): string;
   /**
    * Why a client certificate cannot be used with this key, now or for `days` more: the end of a sentence that begins with the
    * certificate. Undefined if it is valid.

@@ -88,6 +88,10 @@ export function loadAuthority(certificatePem: string, keyPem: Secret | undefined
         extensions.alternativeNames(names, addresses),
       ]),
     issueClient: (commonName, days) => issue(newest, commonName, [extensions.tlsUsage("client")], days),
+    sign: (text) => {
+      if (!privateKey) throw withoutKey();
+      return sign("sha256", Buffer.from(text), privateKey).toString("base64");
+    },
     clientFault: (pem, key, days) =>
       clientCertificateFault(pem, key, newest.certificate, { untilMs: clock.now() + days * dayMs, nowMs: clock.now() }),
     accepts: (pem, names, addresses, days) =>

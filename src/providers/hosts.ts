@@ -43,3 +43,6 @@ export interface HostEntry {
   /** The host's existing swarm node id, if the cluster file was generated from a running swarm. */
   readonly node?: string | undefined;
 }
+
+/** The file on a machine with the signed proof of its host key. */
+export const hostProofFile = "/etc/beltkit/host-key.proof";

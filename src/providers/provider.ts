@@ -259,6 +259,8 @@ export interface ProviderCluster {
   hostKeys(name: string): Promise<readonly string[]>;
   /** The connection to a machine with a pinned host key, logged in with the cluster's key; shared by the whole command. */
   connect(machine: Machine, signal: AbortSignal): Promise<Connection>;
+  /** Whether the cluster has machines, and so keys. Until then, no other copy of it can have adopted a host. */
+  hasMachines?(): boolean;
   /** Asks for the passphrase of encrypted keys. Call it before a deadline for {@link connect} begins. */
   unlockKeys?(): Promise<void>;
   /** The minimum timeout for a machine, in milliseconds. It grows when {@link connect} finds that the machine responds slowly. */

@@ -163,7 +163,7 @@ const HOST_KEY_ALGORITHMS: readonly ServerHostKeyAlgorithm[] = [
  */
 export async function dial(target: Target, settings: DialSettings, signal: AbortSignal): Promise<Link> {
   const pinned = target.hostKeys.map(parsePublicKey).filter((key) => key !== undefined);
-  if (pinned.length === 0) throw hostKeyUnknown(target);
+  if (pinned.length === 0 && !target.isUnverified) throw hostKeyUnknown(target);
   const socket = await openWire(target, settings, signal);
   const { clock, handshakeMs: ms, onWaiting, onGreeting } = settings;
   using handshake = new Handshake(socket, { target, clock, ms, onWaiting, onGreeting });
@@ -223,6 +223,7 @@ async function authenticated({ target, settings, socket, pinned, handshake }: En
   const link = new Link(target, clock, { client, socket, onWaiting }); // first, so that its listeners run before ssh2's
   let unknownKey: string | undefined;
   const verify = (presented: Buffer): boolean => {
+    if (target.isUnverified) return true;
     const known = pinned.find((key) => key.blob.equals(presented));
     if (known) {
       link.hostKey = publicKeyLine(known);

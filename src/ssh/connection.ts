@@ -101,6 +101,8 @@ export interface Target {
   readonly otherKeys?: readonly import("../util/secret.ts").Secret[];
   /** Pinned host keys, each `ssh-ed25519 AAAA…`; any other key is refused before anything is sent. */
   readonly hostKeys: readonly string[];
+  /** Accepts any host key, to fetch the proof of one. Nothing secret may be sent over such a connection, and nothing believed. */
+  readonly isUnverified?: true;
   /** Set if the operator's own OpenSSH configuration determines the real address, and the proxy to it. */
   readonly way?: OwnHost | undefined;
   /** What that configuration says, if it was read a moment ago. */

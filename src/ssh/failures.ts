@@ -149,17 +149,17 @@ function authRefused(target: Target, keyFingerprint: string, cause: unknown): Be
 export function hostKeyRefused(target: Target, pinned: readonly string[], presented: string): BeltError {
   return new BeltError(
     "ssh.host-key",
-    `${endpointOf(target)} showed the host key ${presented}, but the pinned key is ${pinned.join(" or ")}; nothing was sent`,
+    `${endpointOf(target)} showed the host key ${presented}, but the pinned key is ${pinned.join(" or ")}; nothing secret was sent`,
     {
-      hint: `Another machine may be answering at this address. If ${target.name} was replaced by belt running in another folder or on another computer, import a new export of the cluster. If it was reinstalled by hand, replace its key in the cluster's known_hosts`,
+      hint: `Another machine may be answering at this address. If ${target.name} was replaced by belt running in another folder or on another computer, run belt up there, which signs its host key, or import a new export of the cluster. If it was reinstalled by hand, replace its key in the cluster's known_hosts`,
     },
   );
 }
 
 /** `ssh.host-key`: without a pinned key to compare with, no server is trusted. */
 export function hostKeyUnknown(target: Target): BeltError {
-  return new BeltError("ssh.host-key", `no host key is pinned for ${target.name}, so belt does not connect to it`, {
-    hint: "Add the machine's host key to the cluster's known_hosts file first",
+  return new BeltError("ssh.host-key", `no host key is pinned for ${target.name}, so belt does not trust it`, {
+    hint: `Run belt up in the folder that created ${target.name}, which signs its host key, or add that key to the cluster's known_hosts file`,
   });
 }
 

@@ -89,7 +89,7 @@ export function openKnownHosts(file: string, clock: Clock = systemClock): KnownH
     bootstrapKeysOf: async (alias) =>
       (await entriesOf(alias)).flatMap(({ key, isBootstrap }) => (isBootstrap ? [key] : [])),
     pin: change,
-    pinFor: (alias, id, key) => changes.add([[alias, [{ ...entryOf(alias, key, false), id }]]]),
+    pinFor: async (alias, id, key) => await changes.add([[alias, [{ ...entryOf(alias, key, false), id }]]]),
     idOf: async (alias) => (await entriesOf(alias))[0]?.id,
     forget: (alias) => change(alias, []),
   };

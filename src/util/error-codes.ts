@@ -171,7 +171,7 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
   },
   "ssh.host-key": {
     meaning:
-      "The machine's SSH host key is unknown, or differs from the key that belt has recorded. belt sent nothing to the machine.",
+      "The machine's SSH host key is unknown, or differs from the key that belt has recorded. belt sent nothing secret to the machine.",
     fix: "Check which machine answers at this address. For a new host, use `--accept-new`.",
   },
   "ssh.auth-refused": {

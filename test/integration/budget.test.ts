@@ -31,8 +31,8 @@ const budgets: readonly (readonly [command: string, most: Cost])[] = [
   ["up --yes", { files: 14, commands: 1, calls: 23 }],
 ];
 
-/** How many commands over SSH a host gets that becomes a node with its engine as it is. */
-const firstCommands = 5;
+/** How many commands over SSH a host gets that becomes a node with its engine as it is. One, the proof of its host key, runs beside the others. */
+const firstCommands = 6;
 /** And from the next `up`: one asks whose host it is, one reads all the rest. */
 const laterCommands = 2;
 

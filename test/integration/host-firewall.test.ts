@@ -27,7 +27,7 @@ const table = (machine: Outside): Promise<string> => machine.script("nft list ta
 /** Everything of the firewall that is on a machine. */
 const traces = (machine: Outside): Promise<string> =>
   machine.script(`nft list tables | grep beltkit || true
-    ls -d /etc/beltkit /run/beltkit-firewall /etc/systemd/system/*/beltkit-firewall* 2>/dev/null || true
+    ls -d /etc/beltkit/*firewall* /run/beltkit-firewall /etc/systemd/system/*/beltkit-firewall* 2>/dev/null || true
     ls /etc/systemd/system | grep beltkit-firewall || true
     systemctl list-units --all --plain --no-legend 'beltkit-firewall*'`);
 const changedFirewalls = (ended: Awaited<ReturnType<Rig["up"]>>): readonly string[] =>

@@ -10,7 +10,10 @@ const steps = ["ssh-keygen", "sync", "sshd", "systemctl", "ssh-keyscan"];
 describe("a host key that came to a machine where others can read it", () => {
   let rig: Rig;
   const pins = async (): Promise<readonly string[]> =>
-    (await readFile(path.join(rig.state, "known_hosts"), "utf8")).trim().split("\n");
+    (await readFile(path.join(rig.state, "known_hosts"), "utf8"))
+      .replace(/ machine=.*/g, "")
+      .trim()
+      .split("\n");
   /** Has the key that the machine shows now count as one that came in user data. */
   const distrust = async (): Promise<string> => {
     const [line = ""] = await pins();
@@ -100,7 +103,7 @@ it("is replaced on a second machine of the group without a second login", async 
   expect(endingOf(await rig.up())).toBe("done");
   const file = path.join(rig.state, "known_hosts");
   const old = await readFile(file, "utf8");
-  await writeFile(file, old.replaceAll("\n", " bootstrap\n"));
+  await writeFile(file, old.replace(/ machine=.*/g, " bootstrap"));
   const machines = await Promise.all(["node1", "node2"].map((name) => rig.machine(name)));
   const logins = async (): Promise<number> => {
     const logs = await Promise.all(machines.map((machine) => machine.run("journalctl", "-u", "ssh")));

@@ -29,7 +29,10 @@ async function open(name: string, change: Partial<DropletRigOptions> = {}): Prom
 
 /** The pins of the host keys, a line each. */
 async function pinsOf({ state }: DropletRig): Promise<readonly string[]> {
-  return (await readFile(path.join(state, "known_hosts"), "utf8")).trim().split("\n");
+  return (await readFile(path.join(state, "known_hosts"), "utf8"))
+    .replace(/ machine=.*/g, "")
+    .trim()
+    .split("\n");
 }
 
 /** The numbers of the intents to make a machine. */

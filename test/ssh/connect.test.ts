@@ -48,7 +48,7 @@ describe("connecting to a real sshd", () => {
     await expect(connect(sshd.target({ hostKeys: [pinned] }), signal)).rejects.toMatchObject({
       code: "ssh.host-key",
       retryable: false,
-      message: `node1 (127.0.0.1 port ${sshd.port}) showed the host key ${printOf(sshd.hostKey.publicKey)}, but the pinned key is ${printOf(pinned)}; nothing was sent`,
+      message: `node1 (127.0.0.1 port ${sshd.port}) showed the host key ${printOf(sshd.hostKey.publicKey)}, but the pinned key is ${printOf(pinned)}; nothing secret was sent`,
     });
     await until(
       () =>

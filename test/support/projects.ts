@@ -24,7 +24,7 @@ export const projects = [
       "test/hostile/own-ssh.test.ts",
       "test/core/redial.test.ts",
       "test/state/without-proc.test.ts",
-      "test/integration/{full-disk,refused-hosts}.test.ts",
+      "test/integration/{full-disk,others-hosts,refused-hosts}.test.ts",
     ],
   },
   {

@@ -1,9 +1,13 @@
+import { hostProofFile } from "../../providers/hosts.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import { parsePublicKey, publicKeyLine } from "../../ssh/public-key.ts";
-import { BeltError } from "../../util/errors.ts";
-import { answerDeadlineMs, type ClusterContext } from "../context.ts";
+import { BeltError, messageOf } from "../../util/errors.ts";
+import { isReadOnly } from "../../util/read-only.ts";
+import { answerDeadlineMs, type ClusterContext, emit } from "../context.ts";
 import type { PhaseResult } from "../run/results.ts";
 import type { Session } from "../sessions.ts";
+import { claimIn, makeProof, readProof } from "./host-proof.ts";
+import { stageFunctions, writeLines } from "./steps/file-scripts.ts";
 import { field, mustRunScript } from "./steps/script.ts";
 
 /**
@@ -43,6 +47,42 @@ export async function ownHostKey(
   if (!triesLogin()) return { ...replaced, session };
   await context.sessions.drop(machine);
   return { ...replaced, session: await context.sessions.open(machine, answerDeadlineMs, signal) };
+}
+
+/** Whether belt verifies a machine's host key itself. That of a linked node is left to the operator's own SSH. */
+export function isPinnable({ machine, connection }: Session): boolean {
+  return machine.given?.taken !== false && parsePublicKey(connection.hostKey) !== undefined;
+}
+
+/**
+ * Leaves the proof of its host key on a machine that lacks it, if the CA's key is here. That is bookkeeping: it counts as no
+ * change, and a failure is a note.
+ *
+ * @param present the proof that the machine has, if that is known; empty for none.
+ */
+export async function keepProof(
+  context: Pick<ClusterContext, "deps" | "keys">,
+  session: Session,
+  present: string | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  const { machine, connection } = session;
+  const [{ id, name, createdAt }, { hostKey }] = [machine, connection];
+  try {
+    if (isReadOnly() || !isPinnable(session)) return;
+    const { authority } = await context.keys();
+    if (!authority.canIssue) return;
+    const claim = claimIn(present ?? (await readProof(connection, signal)), machine, authority.certificatePem);
+    if (claim?.id === id && claim.hostKey === hostKey) return;
+    // An adopted host reports this time itself, and must not get a proof that outranks its successors.
+    const sinceMs = Math.min(Date.parse(createdAt) || 0, context.deps.clock.now());
+    const proof = makeProof(authority, machine, { id, hostKey, sinceMs });
+    const text = ["umask 022", stageFunctions, ...writeLines(hostProofFile, `${proof}\n`, "644")].join("\n");
+    await mustRunScript(connection, { title: "store the proof of its host key", text, deadlineMs: 20_000 }, signal);
+  } catch (error) {
+    const message = `other copies of the cluster may be unable to verify ${name} until the next belt up: ${messageOf(error)}`;
+    if (!signal.aborted) emit(context, { event: "note", machine: name, message });
+  }
 }
 
 async function makeKey(connection: Connection, signal: AbortSignal): Promise<string> {

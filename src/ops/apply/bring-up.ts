@@ -3,7 +3,7 @@ import { bootDeadlineMs, type ClusterContext, emit, machinesByName } from "../..
 import { advertiseAddress, swarmAddresses } from "../../core/hosts/advertise.ts";
 import { engineChoicesFor } from "../../core/hosts/cluster-engine.ts";
 import { CopiedHosts } from "../../core/hosts/copied-hosts.ts";
-import { ownHostKey } from "../../core/hosts/host-key.ts";
+import { isPinnable, keepProof, ownHostKey } from "../../core/hosts/host-key.ts";
 import type { HostFacts } from "../../core/hosts/inspect/facts.ts";
 import { type HostAtWork, runSteps } from "../../core/hosts/run-steps.ts";
 import { settingsDigests } from "../../core/hosts/settings-drift.ts";
@@ -188,10 +188,14 @@ interface PipelineResult {
 async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Promise<PipelineResult> {
   const { context, results, formation } = shared;
   const isNew = !context.journal.state.met.has(task.name);
+  let proving: Promise<void> | undefined;
   try {
     const { machine, reading, effect } = await results.phase(task.name, "create", task.machine);
     if (effect === "changed") context.sessions.expectBoot(machine);
     const { session } = await results.phase(task.name, "reach", async () => reachBooting(shared, machine, signal));
+    // At once for a new machine: this folder may be gone before the bootstrap ends.
+    if (!task.existed) proving = keepProof(context, session, "", signal);
+    else if (!task.bootstrap) proving = keepProof(context, session, undefined, signal);
     await noteReached(context.journal, task.name);
     await mountDisks(shared, session, signal);
     const canRecover = task.node?.role === "manager" && wasInSwarm(context, machine);
@@ -202,6 +206,7 @@ async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Pro
           signal,
         )
       : await shared.firewalls.keepOnly(session, signal);
+    proving ??= keepProof(context, session, facts?.hostProof ?? "", signal);
     shared.restarts.passed(task.name);
     const { node, existed } = task;
     if (node || machine.group === context.spec.balancer?.on) await shared.firewalls.others(signal);
@@ -224,6 +229,8 @@ async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Pro
     shared.restarts.passed(task.name, error);
     task.failed?.(error);
     throw error;
+  } finally {
+    await proving;
   }
 }
 
@@ -272,7 +279,8 @@ async function reachBooting(
     return isFirst;
   };
   const reached = await ownHostKey(context, { session, triesLogin }, signal);
-  if (context.spec.watch) await context.knownHosts.pinFor(machine.name, machine.id, reached.session.connection.hostKey);
+  if (isPinnable(reached.session))
+    await context.knownHosts.pinFor(machine.name, machine.id, reached.session.connection.hostKey);
   return reached;
 }
 

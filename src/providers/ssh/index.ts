@@ -19,11 +19,12 @@ import type {
   RemoveOutcome,
 } from "../provider.ts";
 import { adoptHost } from "./adopt.ts";
-import { providerName } from "./machine.ts";
-import { readMarker } from "./marker.ts";
+import { hostOfMachine, providerName } from "./machine.ts";
+import { markerFile, readMarker } from "./marker.ts";
 import { type AdoptedHost, type Memory, openMemory } from "./memory.ts";
-import { observeAdopted, observeLinked } from "./observe.ts";
+import { observeAdopted, observeLinked, observeUnknown } from "./observe.ts";
 import { releaseHost } from "./release.ts";
+import { Releases } from "./released.ts";
 import { wayTo } from "./route.ts";
 
 /** The provider has no options of its own: its settings are with the hosts and in the `ssh` block. */
@@ -49,15 +50,15 @@ export const ssh: ProviderPlugin = {
 function openSsh(context: ProviderContext): Provider {
   const { cluster } = context;
   const memory = cluster && openMemory(cluster.folder);
-  const unreachable: Unreachable = new Map();
+  const open: Omit<Open, "memory"> = { context, unreachable: new Map(), notOurs: new Map(), releases: new Releases() };
   return {
     name: providerName,
     check: async (spec, signal) => await check(context, spec, signal),
-    list: async (clusterId, signal) => (memory ? await list(clusterId, { context, memory, unreachable }, signal) : []),
+    list: async (clusterId, signal) => (memory ? await list(clusterId, { ...open, memory }, signal) : []),
     clusters: async (name, signal) => await clusters(name, context, signal),
-    create: async (requests, signal) => await create(requests, { context, memory: must(memory), unreachable }, signal),
+    create: async (requests, signal) => await create(requests, { ...open, memory: must(memory) }, signal),
     remember: async (machine) => await remember(machine, must(memory)),
-    remove: async (machines, signal) => await remove(machines, { context, memory: must(memory), unreachable }, signal),
+    remove: async (machines, signal) => await remove(machines, { ...open, memory: must(memory) }, signal),
     [Symbol.asyncDispose]: async () => {},
   };
 }
@@ -72,6 +73,16 @@ interface Open {
   readonly context: ProviderContext;
   readonly memory: Memory;
   readonly unreachable: Unreachable;
+  /** Until when a host that is not remembered is not asked whether another copy has adopted it, by name. */
+  readonly notOurs: Map<string, number>;
+  readonly releases: Releases;
+}
+
+/** How long such a host is left alone, in milliseconds: it refuses the login, and may ban whoever keeps trying. */
+const notOursMs = 300_000;
+
+function leaveAlone({ context, notOurs }: Open, hosts: readonly { readonly name: string }[]): void {
+  for (const { name } of hosts) notOurs.set(name, context.clock.elapsed() + notOursMs);
 }
 
 function must(memory: Memory | undefined): Memory {
@@ -96,35 +107,72 @@ async function check(context: ProviderContext, spec: ProviderSpec, signal: Abort
   );
 }
 
-async function list(
-  clusterId: string,
-  { context, memory, unreachable }: Open,
-  signal: AbortSignal,
-): Promise<readonly Machine[]> {
+async function list(clusterId: string, open: Open, signal: AbortSignal): Promise<readonly Machine[]> {
+  const { context, memory, unreachable, notOurs, releases } = open;
   const { cluster } = context;
   if (!cluster) return [];
-  const observer = { context, cluster };
+  const observer = { context, cluster, releases };
   const adopted = (await memory.list()).filter((host) => host.clusterId === clusterId);
   const names = new Set(adopted.map(({ name }) => name));
   const linked = cluster.hosts.filter(isLinked).filter(({ name }) => !names.has(name));
+  const unknown = cluster.hosts.filter(
+    ({ name, node }) => node === undefined && !names.has(name) && (notOurs.get(name) ?? 0) <= context.clock.elapsed(),
+  );
   const probes = [
     ...adopted.map((host) => async () => {
       const before = unreachable.get(host.id);
       if (before && before.untilMs > context.clock.elapsed()) return before.machine;
       const machine = await observeAdopted(host, observer, signal);
       if (!machine && host.pending) memory.dismiss(host.id);
-      if (machine && machine.id !== host.id) memory.renew(machine);
+      if (!machine) leaveAlone(open, [host]);
       if (machine?.state.kind === "failed")
         unreachable.set(host.id, { machine, untilMs: context.clock.elapsed() + skipMs });
+      return machine;
+    }),
+    ...unknown.map((entry) => async () => {
+      const usualUser = (adopted.find(({ group }) => group === entry.group) ?? adopted[0])?.user;
+      const machine = cluster.hasMachines?.()
+        ? await observeUnknown(entry, { clusterId, usualUser }, observer, signal)
+        : undefined;
+      if (!machine) leaveAlone(open, [entry]);
       return machine;
     }),
     ...linked.map((entry) => () => observeLinked(entry, clusterId, observer, signal)),
   ];
   const seen = await mapBounded(probes, parallel, async (probe) => await probe());
   signal.throwIfAborted();
-  return seen.flatMap((result) => {
+  const found = seen.flatMap((result) => {
     if (result.status === "rejected") throw result.reason;
     return result.value ?? [];
+  });
+  const machines = followOthers(found, adopted, open);
+  releases.noteList(machines);
+  return machines;
+}
+
+/** Notes what other copies of the cluster have adopted and released, and returns the machines that are left. */
+function followOthers(
+  found: readonly Machine[],
+  adopted: readonly AdoptedHost[],
+  { context, memory, releases }: Open,
+): readonly Machine[] {
+  const known = new Map(adopted.map(({ name, id }) => [name, id]));
+  const inFile = new Set(context.cluster?.hosts.map(({ name }) => name));
+  const holders = Map.groupBy([...adopted, ...found], ({ id }) => id);
+  return found.flatMap((machine): Machine | [] => {
+    const { name, id, state, given } = machine;
+    if (state.kind === "failed" && !inFile.has(name) && releases.has(id)) {
+      memory.retire(id);
+      return [];
+    }
+    if (!given?.taken || known.get(name) === id) return machine;
+    // Connections are shared by id, so a host with another one's id could get what is meant for that one.
+    if (!id.startsWith("ssh-") || holders.get(id)?.some((other) => other.name !== name)) {
+      const reason = `${markerFile} on ${name} has the id of another machine`;
+      return { ...machine, id: known.get(name) ?? `unknown ${name}`, state: { kind: "failed", reason } };
+    }
+    memory.renew(hostOfMachine(machine, given));
+    return machine;
   });
 }
 
@@ -153,6 +201,7 @@ async function create(
 ): Promise<readonly CreateOutcome[]> {
   signal.throwIfAborted();
   open.unreachable.clear();
+  leaveAlone(open, requests);
   const known = new Set((await open.memory.list()).flatMap(({ name, pending }) => (pending ? [] : name)));
   const outcomes = await createEach(requests, parallel, (request) =>
     known.has(request.name) ? adoptAgain(request, open, signal) : adoptHost(request, open, signal),
@@ -181,6 +230,7 @@ async function adoptAgain(request: MachineRequest, open: Open, signal: AbortSign
 
 /** The file may drop a host that has moved: it must still be found then. One that was brought up is no longer pending. */
 async function remember({ id, given, publicAddress, privateAddress, port }: Machine, memory: Memory): Promise<void> {
+  await memory.save();
   const host = (await memory.list()).find((one) => one.id === id);
   if (!host || !given) return;
   const { way, hostname, jump } = given;
@@ -203,13 +253,19 @@ function withoutGaps(host: AdoptedHost): object {
 
 async function remove(
   machines: readonly Machine[],
-  { context, memory }: Open,
+  open: Open,
   signal: AbortSignal,
 ): Promise<readonly RemoveOutcome[]> {
+  const { context, memory, releases } = open;
   const { cluster } = context;
+  leaveAlone(open, machines);
+  await releases.exclude(machines);
   const errors = await removeEach(machines, parallel, async (machine) => {
     if (cluster) await releaseHost(machine, { context, cluster, memory }, signal);
   });
   signal.throwIfAborted();
-  return removeOutcomes(machines, errors);
+  const outcomes = removeOutcomes(machines, errors);
+  const released = outcomes.flatMap(({ kind, machine }) => (kind === "removed" && machine.given?.taken ? machine : []));
+  if (cluster) await releases.tell(released, cluster, signal);
+  return outcomes;
 }

@@ -1,4 +1,4 @@
-import type { HostEntry } from "../hosts.ts";
+import type { GivenHost, HostEntry } from "../hosts.ts";
 import type { Machine, MachineState } from "../provider.ts";
 import type { AdoptedHost } from "./memory.ts";
 import { wayTo } from "./route.ts";
@@ -33,5 +33,28 @@ export function adoptedMachine(
     privateAddress: entry?.privateAddress ?? host.privateAddress,
     port: way.port ?? host.port,
     given: { way, taken: true, node: entry?.node, hostname: host.hostname, jump: way.jump ?? host.jump },
+  };
+}
+
+/** What to remember of a host that another copy of the cluster has adopted: the inverse of {@link adoptedMachine}. */
+export function hostOfMachine(machine: Machine, { way, hostname, jump }: GivenHost): AdoptedHost {
+  const { name, group, id, clusterId, clusterName, createdAt, specHash, hostKey = "" } = machine;
+  const { user, port, publicAddress, privateAddress } = machine;
+  return {
+    name,
+    group,
+    id,
+    clusterId,
+    clusterName,
+    createdAt,
+    specHash,
+    hostKey,
+    user,
+    port,
+    publicAddress,
+    privateAddress,
+    address: way.address,
+    hostname,
+    jump,
   };
 }

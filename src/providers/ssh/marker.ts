@@ -8,6 +8,9 @@ const markerFolder = "/etc/beltkit";
 /** The file on a host that says which machine it is, and what beltkit put there. */
 export const markerFile = `${markerFolder}/cluster.json`;
 
+/** The file on a host with the ids of the cluster's released hosts, on one line. */
+export const releasedFile = `${markerFolder}/released`;
+
 /** A line for the login user's shell that prints the marker, if there is one. A strict umask hides it from all but root. */
 export const printMarker = `if [ -r ${markerFile} ]; then cat ${markerFile}; elif [ -e ${markerFile} ] || { [ -d ${markerFolder} ] && [ ! -x ${markerFolder} ]; }; then sudo -n -- cat ${markerFile}; fi`;
 

@@ -35,8 +35,6 @@ const hostSchema = z.object({
 /** An adopted host. */
 export type AdoptedHost = Readonly<z.infer<typeof hostSchema>>;
 
-type Adoption = Pick<AdoptedHost, "createdAt" | "id" | "name" | "specHash">;
-
 const schema = z.object({ version: z.literal(1), hosts: z.array(hostSchema) });
 
 /**
@@ -51,8 +49,12 @@ export interface Memory {
   whilePending(host: AdoptedHost, work: () => Promise<void>): Promise<void>;
   /** No longer lists a pending host that lacks the key. Writes nothing, as readers have no lock: the next change forgets it. */
   dismiss(id: string): void;
-  /** Lists a host as the machine that it has become. Like `dismiss`, it writes nothing. */
-  renew(now: Adoption): void;
+  /** Lists a host as another copy of the cluster has adopted it. Like `dismiss`, it writes nothing. */
+  renew(now: AdoptedHost): void;
+  /** No longer lists a host that another copy has released. Writes nothing either. */
+  retire(id: string): void;
+  /** Writes what `renew` and `retire` have noted. */
+  save(): Promise<void>;
   /** Forgets the host with this id. */
   drop(id: string): Promise<void>;
 }
@@ -62,22 +64,21 @@ export function openMemory(folder: string): Memory {
   const file = path.join(folder, "hosts.json");
   const mutex = new Mutex();
   const [busy, dismissed] = [new Set<string>(), new Set<string>()];
-  const renewed = new Map<string, Adoption>();
-  const read = async (): Promise<readonly AdoptedHost[]> =>
-    parse(file, await readTextIfThere(file))
-      .map((host) => ({ ...host, ...renewed.get(host.name) }))
-      .filter(({ id, pending }) => !(pending && dismissed.has(id)));
+  const [renewed, retired] = [new Map<string, AdoptedHost>(), new Set<string>()];
+  const read = async (): Promise<readonly AdoptedHost[]> => {
+    const stored = parse(file, await readTextIfThere(file)).map((host) => [host.name, host] as const);
+    const all = [...new Map([...stored, ...renewed]).values()];
+    return all.filter(({ id, pending }) => !retired.has(id) && !(pending && dismissed.has(id)));
+  };
   const change = (edit: (hosts: readonly AdoptedHost[]) => readonly AdoptedHost[]): Promise<void> =>
     mutex.run(async () => {
       const hosts = edit(await read());
       if (hosts.length === 0) await removePath(file);
       else await writeFileAtomic(file, `${JSON.stringify({ version: 1, hosts }, undefined, 2)}\n`, 0o600);
+      renewed.clear();
+      retired.clear();
     });
-  const put: Memory["put"] = (host) =>
-    change((hosts) => {
-      renewed.delete(host.name);
-      return [...hosts.filter(({ name }) => name !== host.name), host];
-    });
+  const put: Memory["put"] = (host) => change((hosts) => [...hosts.filter(({ name }) => name !== host.name), host]);
   return {
     list: async () => (await read()).filter(({ id }) => !busy.has(id)),
     put,
@@ -89,7 +90,11 @@ export function openMemory(folder: string): Memory {
         .finally(() => busy.delete(host.id));
     },
     dismiss: (id) => void dismissed.add(id),
-    renew: ({ name, id, createdAt, specHash }) => void renewed.set(name, { name, id, createdAt, specHash }),
+    renew: (host) => void renewed.set(host.name, host),
+    retire: (id) => void retired.add(id),
+    save: async () => {
+      if (renewed.size + retired.size > 0) await change((hosts) => hosts);
+    },
     drop: (id) => change((hosts) => hosts.filter((host) => host.id !== id)),
   };
 }

@@ -6,24 +6,26 @@ import { isBeltError, messageOf } from "../../util/errors.ts";
 import { engineUnits, type GivenHost, type HostEntry, hostAnswerMs } from "../hosts.ts";
 import type { Machine, MachineState, ProviderCluster, ProviderContext } from "../provider.ts";
 import { adoptedMachine, providerName } from "./machine.ts";
-import { type Marker, parseMarker, printMarker } from "./marker.ts";
+import { type Marker, parseMarker, printMarker, releasedFile } from "./marker.ts";
 import type { AdoptedHost } from "./memory.ts";
+import type { Releases } from "./released.ts";
 import { publicAddressOf, wayTo } from "./route.ts";
 
 /** What observing hosts needs. */
 export interface Observer {
   readonly context: ProviderContext;
   readonly cluster: ProviderCluster;
+  readonly releases?: Releases;
 }
 
 /**
  * The current state of an adopted host: running if it answers with our marker, with the addresses that it has now; failed, with the
  * reason, if it does not answer; `undefined` if its marker is missing or another cluster's, or if it is pending and lacks
- * the cluster's key. A host of the file that another folder has released and adopted again has the id in its marker.
+ * the cluster's key. A host of the file that another folder has adopted since is the machine that its marker names.
  */
 export async function observeAdopted(
   host: AdoptedHost,
-  { context, cluster }: Observer,
+  { context, cluster, releases }: Observer,
   signal: AbortSignal,
 ): Promise<Machine | undefined> {
   const entry = cluster.hosts.find(({ name }) => name === host.name);
@@ -37,20 +39,29 @@ export async function observeAdopted(
       code: "ssh.unreachable",
       patienceMs: () => cluster.patienceMs?.(machine) ?? 0,
     } as const;
-    const found = await withDeadline(deadline, context.clock, signal, async (inner) =>
-      readSelfReport(await cluster.connect(machine, inner), host.privateAddress, inner),
-    );
+    const found = await withDeadline(deadline, context.clock, signal, async (inner) => {
+      const connection = await cluster.connect(machine, inner);
+      return { ...(await readSelfReport(connection, host.privateAddress, inner)), hostKey: connection.hostKey };
+    });
     const { marker, maskedUnits } = found;
     const isListed = entry !== undefined && marker?.clusterId === host.clusterId && marker.machine === host.name;
     if (!marker || (marker.id !== host.id && !isListed)) return undefined;
-    const { id, createdAt, specHash } = marker.id === host.id ? host : marker;
-    const seen = {
-      ...machine,
-      id,
-      createdAt,
-      specHash,
-      given: { ...machine.given, ...(maskedUnits && { maskedUnits }) },
-    };
+    releases?.learn(found.released ?? []);
+    const seen = { ...machine, given: { ...machine.given, ...(maskedUnits && { maskedUnits }) } };
+    if (marker.id !== host.id) {
+      const { id, createdAt, specHash } = marker;
+      const settings = await readSshSettings(seen.given.way, context, signal);
+      return {
+        ...seen,
+        id,
+        createdAt,
+        specHash,
+        hostKey: found.hostKey,
+        publicAddress: publicAddressOf(settings),
+        privateAddress: entry?.privateAddress ?? found.ownAddress,
+        given: { ...seen.given, hostname: settings.hostname, jump: seen.given.way.jump ?? settings.proxyJump },
+      };
+    }
     const isElsewhere = found.hasMoved || (entry !== undefined && entry.address !== host.address);
     return isElsewhere ? await atPresent(seen, { host, entry, found }, context, signal) : seen;
   } catch (error) {
@@ -58,6 +69,39 @@ export async function observeAdopted(
     if (host.pending && isBeltError(error, "ssh.auth-refused")) return undefined;
     return { ...machine, state: unreachableState(error, context.clock.elapsed() - from) };
   }
+}
+
+/**
+ * A host of the file that is not remembered here, if another copy of the cluster has adopted it: it then proves its host key, accepts
+ * the cluster's key and has the marker. `usualUser` logs in if the file names nobody.
+ */
+export async function observeUnknown(
+  entry: HostEntry,
+  { clusterId, usualUser }: { readonly clusterId: string; readonly usualUser: string | undefined },
+  observer: Observer,
+  signal: AbortSignal,
+): Promise<Machine | undefined> {
+  const { name, group, address } = entry;
+  const settings = await readSshSettings(wayTo(entry), observer.context, signal).catch(() => undefined);
+  if (!settings) return undefined; // its adoption says why
+  const { hostname, port } = settings;
+  const supposed = {
+    name,
+    group,
+    id: `unknown ${name}`,
+    clusterId,
+    clusterName: observer.cluster.name,
+    createdAt: "",
+    specHash: "",
+    hostKey: "",
+    address,
+    hostname,
+    port,
+    user: usualUser ?? settings.user,
+    publicAddress: hostname,
+  };
+  const machine = await observeAdopted(supposed, observer, signal);
+  return machine?.id === supposed.id ? undefined : machine;
 }
 
 /** The state of a host that could not be asked. Only silence may be slowness. */
@@ -147,11 +191,14 @@ export interface SelfReport extends Pick<GivenHost, "maskedUnits"> {
   readonly ownAddress: string | undefined;
   /** Whether it no longer has the address that it was asked for. */
   readonly hasMoved: boolean;
+  /** The ids of the hosts that were released from its cluster, if any. */
+  readonly released?: readonly string[];
 }
 
 /** Prints a line for each answer, then the marker. */
 const script = [
-  'PATH=$PATH:/usr/sbin:/sbin; former=$1; set -- $SSH_CONNECTION; echo "$3"',
+  "PATH=$PATH:/usr/sbin:/sbin; former=$1; set -- $SSH_CONNECTION",
+  `released=; [ ! -r ${releasedFile} ] || read -r released <${releasedFile}; echo "$3 $released"`,
   "case $(ip -o address show 2>/dev/null) in *\" $former/\"*|'') echo here ;; *) echo moved ;; esac",
   `masked=; for unit in ${engineUnits.join(" ")}`,
   'do [ ! "/etc/systemd/system/$unit" -ef /dev/null ] || masked="$masked $unit"; done; echo "$masked"',
@@ -169,12 +216,14 @@ export async function readSelfReport(
   signal: AbortSignal,
 ): Promise<SelfReport> {
   const { stdout } = await connection.exec(["sh", "-c", script, "sh", known ?? ""], { signal });
-  const [ownAddress = "", presence, masked = "", ...marker] = stdout.split("\n");
+  const [first = "", presence, masked = "", ...marker] = stdout.split("\n");
+  const [ownAddress = "", ...released] = first.trimEnd().split(" ");
   const maskedUnits = masked.split(" ").filter((unit) => unit !== "");
   return {
     marker: parseMarker(connection.name, marker.join("\n")),
     ownAddress: ownAddress === "" ? undefined : ownAddress,
     hasMoved: known !== undefined && presence === "moved",
+    ...(released.length > 0 && { released }),
     ...(maskedUnits.length > 0 && { maskedUnits }),
   };
 }

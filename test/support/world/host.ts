@@ -12,6 +12,7 @@ import {
   serviceDropInFile,
   socketDropInFile,
 } from "../../../src/core/hosts/steps/paths.ts";
+import { hostProofFile } from "../../../src/providers/hosts.ts";
 import type { Connect, Connection, ExecOptions, ExecResult } from "../../../src/ssh/connection.ts";
 import { BeltError } from "../../../src/util/errors.ts";
 import { containerRecords } from "../swarm/endings.ts";
@@ -36,7 +37,7 @@ export function worldConnect(folder: string, around: Around = { now: Date.now })
         throw new BeltError("ssh.unreachable", `${target.name} does not answer`, { retryable: true });
       if (target.port !== host.machine.port)
         throw new BeltError("ssh.unreachable", `${target.name} refuses port ${target.port}`, { retryable: true });
-      if (!target.hostKeys.some((key) => sameKey(key, host.machine.hostKey ?? "")))
+      if (!target.isUnverified && !target.hostKeys.some((key) => sameKey(key, host.machine.hostKey ?? "")))
         throw new BeltError("ssh.host-key", `${target.name} shows another host key`);
       const { name, user } = host.machine;
       if (user !== "root" && target.user !== user)
@@ -129,6 +130,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
           mount: /^# beltkit (.*)/.exec(atob(host.files[mountDropInFile]))?.[1] ?? "",
         }),
         link: "eth0 1500",
+        hostProof: host.proof ?? "",
         ...readWorld(folder).networks?.[name],
         ...(host.files?.[ownedLoginsFile] === undefined ? {} : { logins: "yes" }),
       });
@@ -145,6 +147,11 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
         ...contentsOf(host, configuration),
         ...appliedOn(host),
       });
+    case "read the proof of its host key":
+      return said(folder, title, { hostProof: host.proof ?? "" });
+    case "store the proof of its host key":
+      changeMachine(folder, name, () => ({ proof: atob(written(host, String(stdin))[hostProofFile] ?? "").trim() }));
+      return said(folder, title, {});
     case "read the certificates":
       return said(folder, title, certificatesOn(host));
     case "read the registry logins":

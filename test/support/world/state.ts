@@ -10,6 +10,8 @@ import type { TrafficTraits, WorldBalancer } from "./balancer.ts";
 
 /** A machine of the world: what its provider keeps of it, and what happened on it. */
 export interface WorldMachine extends Host {
+  /** The signed proof of its host key. */
+  readonly proof?: string | undefined;
   readonly machine: Machine;
   /** Whether its data disk cannot be unmounted. */
   readonly isDiskBusy?: boolean;

@@ -42,7 +42,7 @@ export const inventory: CliCommand = {
     await using cluster = await openCluster(context);
     const { machines } = await cluster.observe({ swarm: false }, context.signal);
     const present = machines.filter(({ machine }) => machine !== undefined);
-    const files = await plainFiles(context, cluster);
+    const files = await plainFiles(context, cluster, present);
     const vars = new Map(present.map((view) => [view.name, varsOf(cluster, view, files)]));
     const groups = Map.groupBy(present, ({ group }) => group);
     const document = call.flag("--list") ? asProgram(groups, vars) : asFile(groups, vars);

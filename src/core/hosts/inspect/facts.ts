@@ -77,6 +77,8 @@ export interface HostFacts {
   readonly lacksForwarding?: boolean;
   /** /etc/machine-id, which only copies of one host share; empty if there is none. */
   readonly machineId: string;
+  /** The proof of its host key, unchecked. */
+  readonly hostProof?: string;
   /** All addresses of the host except loopback, and the interface of each. */
   readonly addresses: readonly { readonly interface: string; readonly address: string }[];
   /** The IPv4 networks to which the host has a route, in CIDR notation, except the default one. */

@@ -116,6 +116,7 @@ function factsOf(fields: Fields, parsed: z.infer<typeof schema>, asked: QuerySpa
     dropsInput: field(fields, "filter") === "input" || (field(fields, "filter") === "firewalld" && !fields.has("zone")),
     closedBy: fields.get("closedBy")?.[0],
     ...(fields.has("lacksForwarding") && { lacksForwarding: true }),
+    ...(fields.has("hostProof") && { hostProof: field(fields, "hostProof") }),
     machineId: field(fields, "machineId"),
     addresses: (fields.get("address") ?? []).flatMap(addressOf),
     networks: fields.get("network") ?? [],

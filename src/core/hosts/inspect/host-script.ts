@@ -1,4 +1,5 @@
 import { engineUnits } from "../../../providers/hosts.ts";
+import { sayProof } from "../host-proof.ts";
 import {
   daemonJsonFile,
   earlyBindFile,
@@ -267,6 +268,7 @@ ${filterScript}
 [ "$forward" != 0 ] || grep -qs '"ip-forward"[[:space:]]*:[[:space:]]*false' ${daemonJsonFile} || say lacksForwarding yes
 { read -r id </etc/machine-id; } 2>/dev/null || id=
 say machineId "$id"
+${sayProof}
 { read -r _ _ settings <${sysctlFile}; } 2>/dev/null || settings=
 say settings "$settings"
 [ ! -s ${earlyBindFile} ] || say bindsEarly yes
