@@ -2,9 +2,8 @@ import path from "node:path";
 import type { Cluster } from "../api/types.ts";
 import { addressFromHere, jumpTo } from "../core/machine-address.ts";
 import type { MachineView } from "../core/observe/observed.ts";
-import { unpinned } from "../core/shared/host-keys.ts";
 import { type SshConfigFiles, type SshConfigHost, sshConfigText } from "../ssh/config.ts";
-import { openKnownHosts } from "../ssh/known-hosts.ts";
+import { pinnedIds } from "../ssh/known-hosts.ts";
 import { mapBounded } from "../util/async/concurrency.ts";
 import { BeltError } from "../util/errors.ts";
 import type { CliContext } from "./context.ts";
@@ -38,13 +37,14 @@ export async function plainFiles(
   await refuseLocked(cluster, "OpenSSH", "belt ssh");
   const folder = path.resolve(context.io.cwd, cluster.folder);
   const knownHosts = path.join(folder, "known_hosts");
-  if (await context.io.host.exists(knownHosts)) {
+  const pins = await context.io.host.readText(knownHosts);
+  if (pins !== undefined) {
     // OpenSSH cannot verify a machine that somebody else has created. belt's first login does, and pins its key.
-    const running = views.flatMap(({ machine }) =>
-      machine?.state.kind === "running" && !machine.given ? machine : [],
+    const ids = pinnedIds(pins);
+    const doubtful = views.filter(
+      ({ machine }) => machine?.state.kind === "running" && !machine.given && !ids.has(machine.id),
     );
-    const strangers = await unpinned({ knownHosts: openKnownHosts(knownHosts) }, running);
-    await mapBounded(strangers, maxAtOnce, ({ name }) => cluster.machines.connect(name, context.signal));
+    await mapBounded(doubtful, maxAtOnce, ({ name }) => cluster.machines.connect(name, context.signal));
   }
   return { identity: path.join(folder, "keys", "ssh"), knownHosts };
 }

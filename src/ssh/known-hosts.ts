@@ -95,6 +95,11 @@ export function openKnownHosts(file: string, clock: Clock = systemClock): KnownH
   };
 }
 
+/** The ids of the machines that the text of a known_hosts file has keys for. */
+export function pinnedIds(text: string): ReadonlySet<string> {
+  return new Set(parseLines(text).flatMap((line) => (line.kind === "entry" && line.id) || []));
+}
+
 /** A key with its hosts, or a line that is not interpreted (comments, markers, hashed hosts) and kept unchanged. */
 type Line = Entry | { readonly kind: "other"; readonly text: string };
 
