@@ -94,7 +94,8 @@ const isSame =
   (other: MachineView): boolean =>
     other.name === name;
 
-function isCordoned({ node }: PresentView): boolean {
+/** Whether an interrupted command left a machine drained. */
+export function isCordoned({ node }: PresentView): boolean {
   return node !== undefined && wasCordoned(node);
 }
 

@@ -27,6 +27,7 @@ import type { Session } from "../../core/sessions.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Phase } from "../../state/events.ts";
 import { BeltError } from "../../util/errors.ts";
+import { belt } from "../../util/finding.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { hasLargeSnapshot } from "../membership/engine-guard.ts";
@@ -46,13 +47,18 @@ export type WhatToUpgrade = "engine" | "hosts" | "undo";
 export interface UpgradeKind {
   readonly phase: Phase;
   /** Looks for an upgrade, and installs nothing. `undefined` if the machine is up to date. */
-  readonly find: (machine: Machine, signal: AbortSignal) => Promise<Upgrade | undefined>;
+  readonly find: (machine: Machine, signal: AbortSignal, isCordoned: boolean) => Promise<Upgrade | undefined>;
   /** The engine's version on a machine that was found up to date; absent if that is not what is upgraded. */
   readonly current?: (machine: Machine) => string | undefined;
   /** What `find` has found to be outdated, but this kind does not upgrade. */
   readonly warnings?: () => readonly string[];
-  /** Upgrades a machine without tasks, and resolves with what was done, in a few words. */
+  /** Upgrades a machine, which has no tasks unless it {@link keepsTasks}, and resolves with what was done, in a few words. */
   readonly apply: (view: PresentView, signal: AbortSignal) => Promise<string>;
+}
+
+/** Whether an upgrade is known to restart nothing, so that its node is not drained. */
+export function keepsTasks(upgrade: Upgrade | undefined): boolean {
+  return upgrade !== undefined && "inPlace" in upgrade;
 }
 
 /** The versions of Docker Engine that these upgrades bring. One of only the runtime brings none. */
@@ -153,13 +159,18 @@ const rebootMs = 15 * 60_000;
 export function hostUpgrades(context: Upgrading): UpgradeKind {
   const { journal, sessions, spec } = context;
   const behind = new Map<string, string>();
+  const examined = new Map<Machine["id"], readonly string[]>();
   return {
     phase: "host",
-    find: async (machine, signal) => {
+    find: async (machine, signal, isCordoned) => {
       // An interrupted command may have told it to reboot a moment ago.
       const connection = await sessions.connect(machine, bootDeadlineMs, signal);
-      const { heldBack, ...upgrade } = await findHostUpgrade({ connection, engineSpec: spec.engine }, signal);
+      const { heldBack, inPlace, ...upgrade } = await findHostUpgrade({ connection, engineSpec: spec.engine }, signal);
       if (heldBack.length > 0) behind.set(machine.name, heldBack.join(" and "));
+      if (inPlace && !isCordoned) {
+        examined.set(machine.id, inPlace);
+        return { ...upgrade, inPlace };
+      }
       return upgrade.packages.length > 0 || upgrade.needsReboot ? upgrade : undefined;
     },
     warnings: () =>
@@ -169,8 +180,14 @@ export function hostUpgrades(context: Upgrading): UpgradeKind {
       }),
     apply: async ({ machine }, signal) => {
       const connection = await sessions.connect(machine, answerDeadlineMs, signal);
-      const upgrade = () => upgradePackages({ connection, engineSpec: spec.engine }, signal);
+      const inPlace = examined.get(machine.id);
+      const upgrade = () => upgradePackages({ connection, engineSpec: spec.engine }, inPlace, signal);
       if (!(await journal.around("bootstrap", machine.name, upgrade))) return "packages upgraded";
+      if (inPlace) {
+        const message = `needs a reboot that was not in the plan. To move its tasks and reboot it: ${belt("upgrade hosts", machine.name)}`;
+        emit(context, { event: "note", machine: machine.name, message });
+        return "packages upgraded, reboot due";
+      }
       await journal.around("power", machine.name, () => reboot(context, machine, signal));
       return "packages upgraded, rebooted";
     },

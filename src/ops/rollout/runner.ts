@@ -52,7 +52,7 @@ import { publishRollout, unprovenElsewhere } from "./status.ts";
  * - `alone`: with its tasks; then it is healthy.
  * - `together`: the same, at once with others and before all the rest.
  * - `direct`: the same without a check, because it keeps running or is not in service.
- * - `live`: not at all: it keeps its engine and its tasks, so neither the window nor the quorum matters; then as `cordon`.
+ * - `live`: not at all: it keeps its engine and its tasks, so the quorum does not matter, nor the window in `up`; then as `cordon`.
  */
 export type Method = "cordon" | "uncordon" | "move" | "replace" | "alone" | "together" | "direct" | "live";
 
@@ -154,14 +154,18 @@ export class Runner {
 
   /** Whether a pause holds back steps of this method. */
   isPausedFor(method: Method): boolean {
-    return this.#pause !== undefined && (method !== "live" || this.#pause.opensAtMs === undefined);
+    return this.#pause !== undefined && (this.#needsWindow(method) || this.#pause.opensAtMs === undefined);
+  }
+
+  #needsWindow(method: Method): boolean {
+    return method !== "live" || this.#kind.change.kind === "hosts";
   }
 
   /** Whether it may change the machines of a group now; if not, it is paused, and the journal says so. */
   async mayStart(group: string, method: Method, signal: AbortSignal): Promise<boolean> {
     if (this.isPausedFor(method)) return false;
     const { journal, lock } = this.#context;
-    const closed = method === "live" ? undefined : this.#closedWindow(group);
+    const closed = this.#needsWindow(method) ? this.#closedWindow(group) : undefined;
     const asked = await lock.pausedBy(signal);
     const by = asked ?? (closed && `the cluster file (window ${closed.window})`);
     if (by === undefined) return true;

@@ -6,7 +6,6 @@ import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { enforce, judgeChange } from "../../core/plan/guards.ts";
 import { refuseBadEngines, warningsFor } from "../../core/plan/known-bad.ts";
 import { requireNodes } from "../../core/plan/no-swarm.ts";
-import { wasCordoned } from "../../core/plan/owned-labels.ts";
 import { type PresentView, pickViews } from "../../core/plan/pick.ts";
 import type { GuardReport } from "../../core/plan/planned.ts";
 import { type Approval, isApproved } from "../../core/run/approval.ts";
@@ -27,11 +26,12 @@ import { guardVolumes, withDataOn } from "../drain/data-guard.ts";
 import { readWorkload } from "../drain/move-tasks.ts";
 import { overlayWarnings } from "../membership/engine-guard.ts";
 import { findUndoable, rolloutToUndo, wayBackAfter } from "./history.ts";
-import { rollOrder } from "./order.ts";
+import { isCordoned, rollOrder } from "./order.ts";
 import {
   enginesIn,
   engineUpgrades,
   hostUpgrades,
+  keepsTasks,
   type Upgrade,
   type UpgradeKind,
   type WhatToUpgrade,
@@ -86,8 +86,8 @@ export async function planUpgrade(
 ): Promise<UpgradePlan> {
   const { names, what } = request;
   const kind = kindOf(context, request);
-  const { observed, due, found } = await findDue(context, kind, request, signal);
-  const nodes = due.flatMap(({ node }) => node ?? []);
+  const { observed, due, drained, found } = await findDue(context, kind, request, signal);
+  const nodes = drained.flatMap(({ node }) => node ?? []);
   const manager = nodes.length > 0 ? await managerAmong(context, machinesIn(observed), "", signal) : undefined;
   const work =
     manager && (await withDataOn(context, { work: await readWorkload(context, manager, signal), nodes }, signal));
@@ -97,7 +97,7 @@ export async function planUpgrade(
       name,
       role,
       change: found.get(machine.id),
-      moves: work && node ? movesOf(work, new Set([node.id])) : [],
+      moves: work && node && nodes.includes(node) ? movesOf(work, new Set([node.id])) : [],
     } as const;
   });
   const current = pickViews(names, observed.machines).flatMap(({ name, machine }) => {
@@ -119,12 +119,12 @@ export async function planUpgrade(
     upgrades,
     ...(warnings.length > 0 && { warnings }),
     current: Object.fromEntries(current),
-    guard: what === "undo" && !observed.nodes ? allowed : judgeChange("upgrade", due, observed),
+    guard: what === "undo" && !observed.nodes ? allowed : judgeChange("upgrade", drained, observed),
   };
 }
 
 /**
- * Upgrades machines as a rollout that cordons each. The same command resumes it.
+ * Upgrades machines as a rollout that cordons each, unless nothing restarts there. The same command resumes it.
  *
  * @throws BeltError `guard.*`, `engine.install` if a machine has no such version, all before anything is changed.
  */
@@ -194,18 +194,18 @@ export async function upgradeIn(
 ): Promise<readonly string[]> {
   const { results, change = { kind: "apply", replaces: false } } = request;
   const upgrades = kindOf(context, request);
-  const { observed, due, found } = await findDue(context, upgrades, request, signal);
+  const { observed, due, drained, found } = await findDue(context, upgrades, request, signal);
   const isBlind = request.what === "undo" && !observed.nodes; // without a manager, no task can move and no quorum is left to lose
   refuseBadEngines(enginesIn([...found.values()]), request);
   if (!isBlind) {
-    enforce(judgeChange("upgrade", due, observed), request.acceptNoSpare);
-    await guardVolumes(context, { observed, targets: due, returns: true }, request, signal);
+    enforce(judgeChange("upgrade", drained, observed), request.acceptNoSpare);
+    await guardVolumes(context, { observed, targets: drained, returns: true }, request, signal);
   }
   const kind: RolloutKind = {
     change,
     phase: upgrades.phase,
     guard: "upgrade",
-    method: () => (isBlind ? "alone" : "cordon"),
+    method: ({ machine }) => (isBlind ? "alone" : keepsTasks(found.get(machine.id)) ? "live" : "cordon"),
     apply: (view) => upgrades.apply(view, signal),
   };
   const runner = new Runner(context, kind, request, results);
@@ -233,6 +233,8 @@ interface Due {
   readonly observed: Observed;
   /** In the order in which they are upgraded. */
   readonly due: readonly PresentView[];
+  /** Those of them that are taken out of service. */
+  readonly drained: readonly PresentView[];
   /** By machine id. */
   readonly found: ReadonlyMap<string, Upgrade | undefined>;
 }
@@ -252,8 +254,11 @@ async function findDue(
     ms: aptDeadlineMs * Math.ceil(targets.length / maxAtOnce),
     what: () => `${compressNames([...pending])} did not finish checking for upgrades`,
   };
-  const find = async ({ name, machine }: PresentView) =>
-    [machine.id, await kind.find(machine, signal).finally(() => pending.delete(name))] as const;
+  const find = async (view: PresentView) =>
+    [
+      view.machine.id,
+      await kind.find(view.machine, signal, isCordoned(view)).finally(() => pending.delete(view.name)),
+    ] as const;
   const settled = await withProgress(context.deps, wait, signal, () => mapBounded(targets, maxAtOnce, find));
   signal.throwIfAborted();
   const found = new Map(
@@ -262,6 +267,6 @@ async function findDue(
       return result.value;
     }),
   );
-  const due = targets.filter(({ machine, node }) => found.get(machine.id) || (node && wasCordoned(node)));
-  return { observed, due: rollOrder(due), found };
+  const due = rollOrder(targets.filter((view) => found.get(view.machine.id) || isCordoned(view)));
+  return { observed, due, drained: due.filter(({ machine }) => !keepsTasks(found.get(machine.id))), found };
 }

@@ -71,7 +71,7 @@ export const upgradeEngine: CliCommand = {
 export const upgradeHosts: CliCommand = {
   usage: "[range...]",
   details:
-    "Upgrades the packages of the named machines, or of all that run, with apt, and reboots the machines that need it. As in belt upgrade engine, machines go one after another, and their tasks move away first. Packages on hold, such as Docker Engine and Docker's containerd.io, are left to belt upgrade engine.",
+    "Upgrades the packages of the named machines, or of all that run, with apt, and reboots the machines that need it. As in belt upgrade engine, machines go one after another, and their tasks move away first, unless belt finds that the upgrades restart nothing. Packages on hold, such as Docker Engine and Docker's containerd.io, are left to belt upgrade engine.",
   options: rollingOptions,
   examples: [
     ["belt upgrade hosts", "All hosts"],
@@ -119,7 +119,8 @@ export async function upgrade(context: CliContext, call: Call, target: Target): 
     const options = { ...approval, ...target, holdMs };
     const outcome = await cluster.machines.upgrade(names, options, context.signal);
     const summary = { done: `${done} ${what}`, unchanged: `${unchanged}${currentText(current)}` };
-    const next = upgrades.length > 0 ? "belt rebalance" : "belt status";
+    const { keepsTasks } = await import("../../../ops/rollout/packages.ts");
+    const next = upgrades.some(({ change }) => !keepsTasks(change)) ? "belt rebalance" : "belt status";
     return { outcome, ...summary, next: off.length > 0 ? laterFor(off, target) : next };
   });
 }
@@ -219,7 +220,8 @@ function changeText(change: PlannedUpgrade["change"]): string {
   if (!change) return "finish the interrupted upgrade";
   if ("to" in change) return upgradeText(change);
   if ("former" in change) return `back to ${change.former}`;
-  const { packages, needsReboot } = change;
+  const { packages, needsReboot, inPlace } = change;
+  if (inPlace) return `${count(packages.length, "package")}, keeps its tasks`;
   const parts = [packages.length > 0 ? count(packages.length, "package") : "", needsReboot ? "reboot" : ""];
   return parts.filter((part) => part !== "").join(", ");
 }

@@ -1,5 +1,7 @@
-import { type Fields, field, type Script } from "../steps/script.ts";
+import type { Fields, Script } from "../steps/script.ts";
 import { type AptHost, aptDeadlineMs, aptFunctions, installFailed, runApt } from "./apt.ts";
+import { needsRebootIn, rebootLines } from "./reboot.ts";
+import { restartFunctions } from "./restarts.ts";
 import { runtimeIn, runtimeLines } from "./runtime.ts";
 
 /** What a host lacks to be up to date. */
@@ -8,6 +10,8 @@ export interface HostUpgrade {
   readonly packages: readonly string[];
   /** Whether it needs a reboot for packages that were upgraded earlier. */
   readonly needsReboot: boolean;
+  /** The packages as `name=version`, if they are known to need no restart: the node then keeps its tasks. Absent if it is drained. */
+  readonly inPlace?: readonly string[];
 }
 
 /**
@@ -24,18 +28,24 @@ export async function findHostUpgrade(
   const fields = await mustRunApt(host, script, signal);
   const packages = fields.get("package") ?? [];
   const heldBack = runtimeIn(fields).flatMap((one) => (packages.includes(one.package) ? [] : [one.package]));
-  return { packages, needsReboot: field(fields, "reboot") === "yes", heldBack };
+  const [needsReboot, inPlace] = [needsRebootIn(fields), fields.get("inPlace")];
+  return { packages, needsReboot, ...(inPlace && !needsReboot && { inPlace }), heldBack };
 }
 
 /**
- * Upgrades the packages of a machine and keeps its configuration files. Its node must not have tasks then.
+ * Upgrades the packages of a machine and keeps its configuration files. Without `inPlace`, its node must not have tasks.
  *
  * @returns whether the machine needs a reboot.
  * @throws BeltError `engine.install` if apt fails.
  */
-export async function upgradePackages(host: AptHost, signal: AbortSignal): Promise<boolean> {
-  const script = { title: "upgrade the packages", text: upgradeScript, deadlineMs: 3 * aptDeadlineMs };
-  return field(await mustRunApt(host, script, signal), "reboot") === "yes";
+export async function upgradePackages(
+  host: AptHost,
+  inPlace: HostUpgrade["inPlace"],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const how = inPlace ? { text: inPlaceScript, args: inPlace } : { text: upgradeScript };
+  const script = { title: "upgrade the packages", ...how, deadlineMs: 3 * aptDeadlineMs };
+  return needsRebootIn(await mustRunApt(host, script, signal));
 }
 
 async function mustRunApt(host: AptHost, script: Script, signal: AbortSignal): Promise<Fields> {
@@ -47,21 +57,24 @@ async function mustRunApt(host: AptHost, script: Script, signal: AbortSignal): P
 /** A source that does not answer is an error: without its lists, a host would seem to be up to date. */
 const refreshAll = "refresh -o APT::Update::Error-Mode=any || fail 1";
 
-/** Not every system notes that a new kernel needs a reboot: look for one that was installed since the last. Containers have none. */
-const sayReboot = `
-new_kernel() {
-  ! systemd-detect-virt -qc &&
-    find /boot -maxdepth 1 -name 'vmlinuz-*' -newerct "@$(sed -n 's/^btime //p' /proc/stat)" | grep -q .
-}
-if [ -e /run/reboot-required ] || new_kernel; then say reboot yes; fi
+const sayReboot = `${rebootLines}
 rm -f "$log"`;
 
-const findScript = `${aptFunctions}
+const findScript = `${aptFunctions}${restartFunctions}
 ${refreshAll}
 unfinished=$(dpkg-query -W -f '\${db:Status-Status} \${Package}\\n' | sed -nE 's/^(half-|unpacked)[^ ]* //p')
 quietly apt-get -s -q --with-new-pkgs upgrade || [ -n "$unfinished" ] || fail 1
 for package in $({ echo "$unfinished"; sed -n 's/^Inst \\([^ ]*\\) .*/\\1/p' "$log"; } | sort -u); do say package "$package"; done
+upgrades=$(sed -n 's/^Inst \\([^ ]*\\) [^(]*(\\([^ ]*\\) .*/\\1=\\2/p' "$log")
+if [ -n "$upgrades" ] && quietly restarts_nothing $upgrades; then
+  for upgrade in $upgrades; do say inPlace "$upgrade"; done
+fi
 ${runtimeLines}
+${sayReboot}`;
+
+/** Only the versions that were examined: apt's lists may have gained a kernel or a containerd since. */
+const inPlaceScript = `${aptFunctions}
+change_packages --only-upgrade --no-remove --no-install-recommends install "$@" || fail 1
 ${sayReboot}`;
 
 /** The machine has no tasks, so services with old libraries may restart, if needrestart is there to do it. */
