@@ -26,6 +26,7 @@ export type FindingCode =
   | `engines.${"known-fault" | "outdated-runtime" | "disabled" | "mtu-too-large" | "no-default-mtu"}`
   | `engines.${"unrotated-logs" | "upgrade-cuts-overlays"}`
   | `host.${"boot-settings" | "bridge-overlap" | "drops-input" | "live-restore" | "same-machine-id" | "unread-swarm"}`
+  | "host.reboot-due"
   | "host-key.refused"
   | `local.${"state-folder" | "no-selection" | "no-docker-client" | "docker" | "not-linux" | "not-root" | "packages"}`
   | `local.${"kernel-module" | "low-disk" | "low-memory"}`

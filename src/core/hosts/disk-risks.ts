@@ -5,6 +5,8 @@ import { BeltError } from "../../util/errors.ts";
 import type { ClusterContext } from "../context.ts";
 import type { Observed } from "../observe/observed.ts";
 import { readingDeadlineMs } from "../observe/query-swarm.ts";
+import { readOnce } from "../observe/shared-reads.ts";
+import { needsRebootIn, rebootLines } from "./packages/reboot.ts";
 import { field, mustRunScript } from "./steps/script.ts";
 import { findRoot } from "./swarm-state.ts";
 
@@ -21,7 +23,8 @@ const mostMs = 100;
 const probe = { writes: 20, seconds: 5 };
 
 /** Writes as the manager does: beside its log, and each write waits until it is on the disk. */
-const script = `${findRoot}
+const script = `${rebootLines}
+${findRoot}
 root=\${1:-$root}
 df -Pk "$root" | { read -r _; read -r _ _ _ free _; say freeKiB "$free"; }
 file=$root/swarm/beltkit-probe
@@ -40,13 +43,13 @@ export interface DiskProbe {
 
 /**
  * Looks at the disk with an engine's data: without `rootFolder`, where the host's configuration says. Measuring writes 80 KiB, and
- * ends after 5 seconds at the latest.
+ * ends after 5 seconds at the latest. The same round trip tells whether a reboot is due.
  */
 export async function inspectDisk(
   connection: Connection,
   { rootFolder = "", measures }: { readonly rootFolder?: string; readonly measures: boolean },
   signal: AbortSignal,
-): Promise<DiskProbe> {
+): Promise<DiskProbe & { readonly needsReboot: boolean }> {
   const deadlineMs = readingDeadlineMs + (measures ? probe.seconds * 1000 : 0);
   const args = [rootFolder, measures ? "yes" : "no"];
   const found = await mustRunScript(
@@ -56,6 +59,7 @@ export async function inspectDisk(
   );
   const seconds = field(found, "seconds");
   return {
+    needsReboot: needsRebootIn(found),
     freeMiB: Math.floor(Number(field(found, "freeKiB")) / 1024),
     writeMs: seconds === "" ? undefined : Math.round((Number(seconds) * 1000) / probe.writes),
   };
@@ -67,15 +71,28 @@ export async function inspectDisk(
  */
 export async function diskRisks(
   context: Pick<ClusterContext, "sessions">,
-  { machines, timeoutMs = readingDeadlineMs }: Pick<Observed, "machines" | "timeoutMs">,
+  observed: Observed,
   measures: boolean,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
+  return (await readManagerHosts(context, observed, measures, signal)).flatMap((one) => risksOf(one.name, one));
+}
+
+/** {@link inspectDisk} on the managers that answer; unless it measures, once for each report. */
+export async function readManagerHosts(
+  context: Pick<ClusterContext, "sessions">,
+  observed: Observed,
+  measures: boolean,
+  signal: AbortSignal,
+): Promise<readonly (DiskProbe & { readonly name: string; readonly needsReboot: boolean })[]> {
+  const { machines, timeoutMs = readingDeadlineMs } = observed;
   const managers = machines.flatMap(({ machine, node }) => (machine && node && isAlive(node) ? [machine] : []));
-  const results = await mapBounded(managers, managers.length, async (machine) => {
-    const connection = await context.sessions.connect(machine, timeoutMs, signal);
-    return risksOf(machine.name, await inspectDisk(connection, { measures }, signal));
-  });
+  const ask = () =>
+    mapBounded(managers, managers.length, async (machine) => {
+      const connection = await context.sessions.connect(machine, timeoutMs, signal);
+      return { name: machine.name, ...(await inspectDisk(connection, { measures }, signal)) };
+    });
+  const results = await (measures ? ask() : readOnce(observed, "disks", ask));
   signal.throwIfAborted();
   return results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
 }

@@ -5,7 +5,7 @@ import { bytesText } from "../../util/text/bytes-text.ts";
 import { readingDeadlineMs } from "../observe/query-swarm.ts";
 import { onMachines } from "./on-machines.ts";
 import { diskDropInPrefix } from "./steps/paths.ts";
-import { type Fields, mustRunScript, secondsFor } from "./steps/script.ts";
+import { type Fields, mustRunScript, type Script, secondsFor } from "./steps/script.ts";
 import { findRoot } from "./swarm-state.ts";
 
 /** A file system that an engine or its host writes to. */
@@ -48,10 +48,14 @@ export function disksIn(fields: Fields): readonly Disk[] {
   return [...new Map(disks.map((disk) => [disk.mount, disk])).values()];
 }
 
+/** The script that reports a machine's disks, followed by `more` lines. */
+export function diskScript(connection: Connection, more = ""): Script {
+  return { title: "read the disks", text: diskLines(diskSeconds(connection)) + more, deadlineMs: readingDeadlineMs };
+}
+
 /** Reads a machine's disks in one round trip. @throws BeltError `ssh.*` */
 export async function readDisks(connection: Connection, signal: AbortSignal): Promise<readonly Disk[]> {
-  const script = { title: "read the disks", text: diskLines(diskSeconds(connection)), deadlineMs: readingDeadlineMs };
-  return disksIn(await mustRunScript(connection, script, signal));
+  return disksIn(await mustRunScript(connection, diskScript(connection), signal));
 }
 
 /** A disk is full or nearly full if both its free share and what is free are below these: a tenth of a large disk is plenty. */

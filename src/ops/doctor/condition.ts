@@ -8,6 +8,7 @@ export interface Condition extends FindingReport {
     | "nodes"
     | "services"
     | "disks"
+    | "host"
     | "certificates"
     | "backup"
     | "watcher"

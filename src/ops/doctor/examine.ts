@@ -26,7 +26,7 @@ import { isDead, linkFaults, nameFaults, startFault } from "./ladder/containers.
 import { outsideFault } from "./ladder/outside.ts";
 import { wrongSource } from "./ladder/sources.ts";
 import { byOperator, type Diagnosing, mayBeAsked } from "./ladder/symptoms.ts";
-import { judgeBoot, judgeClocks, notChecked } from "./machine-findings.ts";
+import { judgeBoot, judgeClocks, judgeReboots, notChecked } from "./machine-findings.ts";
 import { tryContainers } from "./overlay.ts";
 import { eachGroup } from "./peers.ts";
 import type { Path } from "./ports.ts";
@@ -60,6 +60,7 @@ const faultChecks: Partial<Record<FindingCode | Rung, keyof typeof checks>> = {
 };
 
 function checkOf(found: Finding): string {
+  if (found.code === "host.reboot-due") return "nodes";
   return found.rung ? (faultChecks[found.code] ?? faultChecks[found.rung] ?? "nodes") : areaOf(found);
 }
 
@@ -92,6 +93,7 @@ export async function examine(
     ...nodes.flatMap((node) => judgeDisks(node.name, node.disks)),
     ...(await outdatedRuntimes(nodes, signal)),
     ...judgeBoot(nodes),
+    ...judgeReboots(nodes),
     ...judgeClocks(nodes),
     ...judgeExpiries([...inFolder, ...nodes.flatMap(({ expiries }) => expiries)], context.deps.clock.now()),
     ...(await keyFindings(context, observed)),

@@ -4,9 +4,12 @@ import { dataFindings } from "../../core/health/data.ts";
 import type { Picture } from "../../core/health/picture.ts";
 import { serviceFindings } from "../../core/health/services.ts";
 import { expiriesInFolder, expiriesInLabels, judgeExpiries } from "../../core/hosts/certificate-expiry.ts";
-import { judgeDisks, readDisks } from "../../core/hosts/disks.ts";
+import { diskScript, disksIn, judgeDisks } from "../../core/hosts/disks.ts";
+import { needsRebootIn, rebootLines } from "../../core/hosts/packages/reboot.ts";
+import { mustRunScript } from "../../core/hosts/steps/script.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
+import { sharesReads } from "../../core/observe/shared-reads.ts";
 import { healthLine, swarmHealth } from "../../core/plan/swarm-health.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { TaskRecord } from "../../swarm/engine.ts";
@@ -15,12 +18,13 @@ import { type Finding, problem } from "../../util/finding.ts";
 import { keyFindings } from "./keys.ts";
 import { diagnose } from "./ladder/diagnose.ts";
 import { type Diagnosing, unfinished } from "./ladder/symptoms.ts";
+import { judgeReboots } from "./machine-findings.ts";
 
 type Context = Diagnosing & Pick<ClusterContext, "folder" | "stale" | "unlockKeys">;
 
 /** How thoroughly a cluster's health is read. */
 export interface HealthOptions {
-  /** Whether to read the disks of all nodes, with a connection to each. By default, only where tasks failed for lack of space. */
+  /** Whether to ask all nodes for their disks and due reboots, with a connection to each. By default, only where tasks failed for lack of space. */
   readonly allDisks?: boolean;
   /** The answer of a call of `Cluster.balancer` that is under way, so that the balancer is not asked twice. */
   readonly balancer?: Promise<BalancerStatus | undefined>;
@@ -50,7 +54,7 @@ export async function healthOf(
     picture.then((seen) => dataFindings(context, seen, signal)),
   ]);
   const history = [...services.tasks.values()].flat();
-  const disks = await diskFindingsOf(context, observed, { history: allDisks ? undefined : history, visit }, signal);
+  const disks = await hostFindingsOf(context, observed, { history: allDisks ? undefined : history, visit }, signal);
   // A node whose disks cannot be read has a fault that the swarm does not see.
   const told = new Set(faults.flatMap(({ machines = [] }) => machines));
   const unread = disks.flatMap(({ severity, machines = [] }) => (severity === "unknown" ? machines : []));
@@ -80,25 +84,39 @@ function managerFindings(observed: Observed): readonly Finding[] {
   return [problem(`managers.${health.kind}`, "managers", healthLine(health) ?? "")];
 }
 
-/** The swarm remembers failed tasks long after their cause is gone, so `history` only tells which nodes to ask. */
-async function diskFindingsOf(
-  { sessions }: Context,
-  { machines, timeoutMs = readingDeadlineMs }: Observed,
+/** Full disks and due reboots. The swarm remembers failed tasks long after their cause is gone, so `history` only tells which nodes to ask. */
+async function hostFindingsOf(
+  context: Context,
+  observed: Observed,
   { history, visit }: Pick<HealthReading, "visit"> & { readonly history: readonly TaskRecord[] | undefined },
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
+  const { machines, timeoutMs = readingDeadlineMs } = observed;
   const full = history && new Set(history.flatMap(({ error, nodeId }) => (/no space left/i.test(error) ? nodeId : [])));
   const asked = machines.flatMap(({ machine, node }) =>
     machine && node?.status === "ready" && (full?.has(node.id) ?? true) ? [machine] : [],
   );
   const results = await mapBounded(asked, maxAtOnce, async (machine) => {
-    const connection = await sessions.connect(machine, Math.max(timeoutMs, readingDeadlineMs), signal);
-    const disks = await readDisks(connection, signal);
+    const connection = await context.sessions.connect(machine, Math.max(timeoutMs, readingDeadlineMs), signal);
+    const fields = await mustRunScript(connection, diskScript(connection, rebootLines), signal);
     await visit?.(machine);
-    return disks;
+    return { name: machine.name, disks: disksIn(fields), needsReboot: needsRebootIn(fields) };
   });
   signal.throwIfAborted();
-  return results.flatMap((result, index) =>
-    judgeDisks(asked[index]?.name ?? "", result.status === "fulfilled" ? result.value : []),
+  const others = sharesReads(observed) ? await readByStatus(context, observed, signal) : [];
+  const read = results.map((result, index) =>
+    result.status === "fulfilled" ? result.value : { name: asked[index]?.name ?? "", disks: [], needsReboot: false },
   );
+  return [...read.flatMap(({ name, disks }) => judgeDisks(name, disks)), ...judgeReboots([...read, ...others])];
+}
+
+/** The answers of the hosts that `belt status` asks in any case: the managers, and those with belt's firewall. */
+async function readByStatus(context: Context, observed: Observed, signal: AbortSignal) {
+  const [{ readManagerHosts }, { readWalledHosts }] = await Promise.all([
+    import("../../core/hosts/disk-risks.ts"),
+    import("../../core/hosts/firewall/faults.ts"),
+  ]);
+  return (
+    await Promise.all([readManagerHosts(context, observed, false, signal), readWalledHosts(context, observed, signal)])
+  ).flat();
 }

@@ -39,6 +39,14 @@ export function judgeBoot(readings: readonly Pick<MachineReading, "name" | "engi
   return [warning("engines.disabled", machines, what, fix)];
 }
 
+/** One warning for all machines whose updates wait for a reboot. Its fix names none: others may follow after an alert was sent. Pure. */
+export function judgeReboots(readings: readonly Pick<MachineReading, "name" | "needsReboot">[]): readonly Finding[] {
+  const machines = [...new Set(readings.flatMap(({ name, needsReboot }) => (needsReboot ? name : [])))];
+  if (machines.length === 0) return [];
+  const what = `a reboot is due on ${compressNames(machines)}: installed updates are not in effect yet`;
+  return [{ ...warning("host.reboot-due", "hosts", what, belt("upgrade hosts")), machines }];
+}
+
 /** One `unknown` for each reason why a check left machines out. Pure. */
 export function notChecked(
   check: string,

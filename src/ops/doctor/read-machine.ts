@@ -2,6 +2,7 @@ import { certificateLines, type Expiry, expiriesIn } from "../../core/hosts/cert
 import { type Disk, diskLines, diskSeconds, disksIn } from "../../core/hosts/disks.ts";
 import { type LastLog, lastLog } from "../../core/hosts/engine/engine-log.ts";
 import { journalCommand } from "../../core/hosts/engine/engine-unit.ts";
+import { needsRebootIn, rebootLines } from "../../core/hosts/packages/reboot.ts";
 import { withExec } from "../../core/hosts/read-ahead.ts";
 import {
   decodedField,
@@ -20,6 +21,7 @@ import type { Clock } from "../../util/async/clock.ts";
 export interface MachineReading {
   readonly name: string;
   readonly disks: readonly Disk[];
+  readonly needsReboot: boolean;
   readonly expiries: readonly Expiry[];
   /** How far its clock is ahead of this computer's, at least and at most, in milliseconds; NaN if unknown. */
   readonly clock: { readonly leastMs: number; readonly mostMs: number };
@@ -74,6 +76,7 @@ const script = (connection: Connection, engineSeconds: number): string => `
 say first "$(date +%s.%N)"
 ${diskLines(diskSeconds(connection))}
 ${certificateLines}
+${rebootLines}
 unit=$(systemctl show -p LoadState,ActiveState,SubState,UnitFileState,Result,ExecMainCode,ExecMainStatus,MainPID,ExecStart docker.service)
 has() { echo "$unit" | grep -qx "$1"; }
 pid=$(echo "$unit" | sed -n 's/^MainPID=//p')
@@ -125,6 +128,7 @@ export async function readMachine(connection: Connection, clock: Clock, signal: 
   return {
     name,
     disks: disksIn(fields),
+    needsReboot: needsRebootIn(fields),
     expiries: expiriesIn(name, fields),
     clock: await narrowed(span, connection, clock, signal),
     engine: engine ?? (isSlow && !fields.has("paused") ? "late" : "silent"),

@@ -13,13 +13,20 @@ export function examinationScript(
   args: readonly string[],
 ): readonly string[] | undefined {
   const disk = `disk=${host.isDiskFull ? "20000000 12288" : "1000000 19012288"} 1000000 900000 /`;
+  const reboot = host.awaitsReboot && host.boots === undefined ? ["reboot=yes"] : [];
   switch (title) {
     case "read the disks":
-      return [disk];
+      return [disk, ...reboot];
+    case "check the disk":
+      return reboot.length > 0 ? ["freeKiB=20000000", ...reboot] : undefined;
+    case "look for newer packages":
+      if (!host.restartsNothing) return undefined;
+      return [...(host.outdated ?? []).flatMap((one) => [`package=${one}`, `inPlace=${one}=2`]), ...reboot];
     case "examine the machine": {
       const { certificatePem } = createAuthority({ commonName: "swarm-ca", clock: new JumpingClock(nowMs) });
       return [
         disk,
+        ...reboot,
         ...["first", "last"].map((key) => `${key}=${nowMs / 1000}`),
         ...["nodeCertificate", "rootCertificate"].map((key) => `${key}=${btoa(certificatePem)}`),
         `engineCertificate=${host.files?.[certificateFile] ?? ""}`,

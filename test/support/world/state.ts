@@ -31,6 +31,10 @@ export interface WorldMachine extends Host {
   readonly engine?: string;
   /** The other packages that apt would upgrade: the kernel, unless it says so. */
   readonly outdated?: readonly string[];
+  /** Whether those are known to restart nothing. */
+  readonly restartsNothing?: boolean;
+  /** Whether updates wait for its first reboot. */
+  readonly awaitsReboot?: boolean;
   /** The digest of the settings of the host that were applied last. */
   readonly settings?: string;
   /** Whether its kernel refuses all settings. */
