@@ -81,7 +81,10 @@ export class Survey {
       this.#health(context, observed, { allDisks: asksAll, visit }, signal),
       this.pulses.refresh(context, observed, signal),
     ]);
-    const { disks = [], others = [] } = Object.groupBy(found, ({ name }) => (name === "disks" ? name : "others"));
+    // Due reboots are read with the disks.
+    const { disks = [], others = [] } = Object.groupBy(found, ({ name }) =>
+      name === "disks" || name === "host" ? "disks" : "others",
+    );
     this.#found = { others, disks: asksAll ? disks : this.#found.disks };
     await workload();
     const { services, history } = this.workload;

@@ -32,11 +32,12 @@ export function movedServices(placements: Placements): readonly (readonly [strin
 /** These have their own alerts, except the last, which is a choice in the cluster file. */
 const unalerted: readonly unknown[] = ["services.left-data", "backup.verify-failed", "backup.volumes-unset"];
 
-/** These share their fix with other findings, each of which needs an alert of its own. */
+/** These share their fix with other findings, each of which needs an alert of its own; or keep one alert while their machines change. */
 const keyedBySubject: readonly unknown[] = [
   "backup.volumes-uncovered",
   "backup.volumes-pending",
   "backup.volumes-shrunk",
+  "host.reboot-due",
 ];
 
 function keyOf({ name, code, subject, fix, machines }: Condition): string {
