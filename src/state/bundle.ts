@@ -83,6 +83,8 @@ const schema = z.object({
     .record(z.string(), z.record(z.string(), z.unknown()))
     .refine((all) => isShallow(all, 32))
     .optional(),
+  /** The port of the swarm's overlay traffic, if it is not the usual one. */
+  dataPathPort: z.int().min(1).max(65_535).optional(),
   /** The engine that new machines get. */
   engine: clusterEngineSchema.optional(),
   /** The digest of the applied file that this one is based on, if the cluster is watched. */

@@ -116,7 +116,7 @@ interface Credentials {
 async function bundleWith(context: Exporting, credentials: Credentials): Promise<Bundle> {
   const { folder, spec, source, given, deps } = context;
   const { keys, client, operators } = credentials;
-  const { clusterId, swarmId, made, images, defaults, engine } = context.journal.state;
+  const { clusterId, swarmId, made, images, defaults, engine, dataPathPort } = context.journal.state;
   if (clusterId === undefined)
     throw new BeltError("usage.no-cluster", `the cluster ${spec.name} does not exist yet`, {
       hint: "Create it: belt up",
@@ -150,6 +150,7 @@ async function bundleWith(context: Exporting, credentials: Credentials): Promise
     images: Object.fromEntries([...images].map(([provider, { image }]) => [provider, image])),
     defaults: Object.fromEntries(defaults),
     ...(engine && { engine }),
+    ...(dataPathPort && { dataPathPort }),
     ...(revision && { revision }),
     made: [...made],
   };

@@ -201,6 +201,7 @@ async function unpack(
   for (const [provider, values] of Object.entries(bundle.defaults ?? {}))
     await journal.record({ kind: "defaults", provider, values });
   if (bundle.engine) await journal.record({ kind: "engine", ...bundle.engine });
+  if (bundle.dataPathPort) await journal.record({ kind: "data-path", port: bundle.dataPathPort });
   for (const machine of bundle.made) {
     await recordAttached(journal, machine); // its progress is unknown here
     await journal.around("create", machine, async () => {});

@@ -9,6 +9,7 @@ export interface Condition extends FindingReport {
     | "services"
     | "disks"
     | "host"
+    | "access"
     | "certificates"
     | "backup"
     | "watcher"
@@ -21,9 +22,7 @@ export interface Condition extends FindingReport {
 /** The public form of a finding about a cluster's health. */
 export function conditionOf(found: Finding): Condition {
   const { code, severity, subject, rung } = found;
-  // Programs know a fixed set of names, among which SSH keys go with the other credentials.
-  const area = areaOf(found) === "access" ? "certificates" : areaOf(found);
-  const name = rung ? "nodes" : (area as Condition["name"]);
+  const name = rung ? "nodes" : (areaOf(found) as Condition["name"]);
   const kind = severity === "problem" || severity === "warning" ? severity : "unknown";
   return {
     ...reportOf(found),
