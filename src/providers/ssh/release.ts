@@ -3,8 +3,9 @@ import { connectAsOperator } from "../../ssh/openssh/connect-as-operator.ts";
 import { readSshSettings } from "../../ssh/openssh/settings.ts";
 import { operatorComment } from "../../ssh/public-key.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
+import { hostProofFile } from "../hosts.ts";
 import type { Machine, ProviderCluster, ProviderContext } from "../provider.ts";
-import { type Marker, markerFile, readMarker } from "./marker.ts";
+import { type Marker, markerFile, readMarker, releasedFile } from "./marker.ts";
 import type { Memory } from "./memory.ts";
 
 /** What releasing hosts needs. */
@@ -83,6 +84,6 @@ if [ -e "$file" ]; then
 fi
 `;
 
-const markerScript = `rm -f ${markerFile}
+const markerScript = `rm -f ${markerFile} ${hostProofFile} ${releasedFile}
 rmdir "$(dirname ${markerFile})" 2>/dev/null || :
 `;
