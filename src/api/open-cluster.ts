@@ -164,6 +164,25 @@ export async function openNamed(
   return await openDescribed(home, await describeNamed(home, name, deps, values), deps);
 }
 
+/**
+ * Opens a cluster that was selected by its file. An import that has applied no file yet follows this one if it can be read, as `up`
+ * does: the copy in the export may name machines that are long gone.
+ *
+ * @throws BeltError like {@link openNamed}
+ */
+export async function openBeside(home: Home, name: string, file: string, deps: Dependencies): Promise<Cluster> {
+  const named = await describeNamed(home, name, deps);
+  const { journal } = named;
+  const { clusterId, source: applied, given = noVariables } = journal.state;
+  if (applied || clusterId === undefined) return await openDescribed(home, named, deps);
+  const source = { kind: "file", path: file } as const;
+  const read = await readVariables(source, { sets: [] }, given, deps).catch((error: unknown) => {
+    if (!isBeltError(error)) throw error;
+    return undefined;
+  });
+  return await openDescribed(home, read?.spec.name === name ? { ...read, source, journal } : named, deps);
+}
+
 /** Reads what is known of a cluster by its name. @throws BeltError `usage.no-cluster`, `usage.renamed` */
 export async function describeNamed(
   home: Home,

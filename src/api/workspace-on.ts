@@ -64,7 +64,10 @@ export function workspaceOn(
     clusterNames: async () => (await homes()).clusterNames(await home()),
     currentCluster: async () => (await homes()).currentCluster(await home()),
     useCluster: async (name) => (await homes()).useCluster(await home(), name),
-    open: async (name, emit) => (await opening()).openNamed(await home(), name, await deps(emit)),
+    open: async (name, emit, file) =>
+      file === undefined
+        ? (await opening()).openNamed(await home(), name, await deps(emit))
+        : (await opening()).openBeside(await home(), name, file, await deps(emit)),
     openDescribed,
     newCluster: async (cluster) => (await clusters()).newCluster(await home(), cluster, await deps()),
     draftCluster: async (cluster) => (await (await clusters()).draftCluster(await home(), cluster, await deps())).text,

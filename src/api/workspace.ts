@@ -91,7 +91,12 @@ export interface Workspace {
 /** The two ways in which `openCluster` and the command line open a cluster. */
 export interface ClusterOpener {
   /** Opens a cluster that exists. @throws BeltError `usage.no-cluster` */
-  open(name: string, emit: Emit): Promise<Cluster>;
+  open(
+    name: string,
+    emit: Emit,
+    /** The cluster file here, for an imported cluster that has applied none yet. */
+    file?: string,
+  ): Promise<Cluster>;
   /** Opens the cluster that a file or a template describes, which may be new. */
   openDescribed(description: Description, emit: Emit): Promise<Cluster>;
 }

@@ -46,9 +46,14 @@ function waitsTo(context: CliContext): Emit {
  * @throws BeltError `usage.no-cluster` if none is selected, or it does not exist yet; `usage.renamed`.
  */
 export async function clusterName(context: CliContext): Promise<string> {
+  return (await selectedCluster(context)).name;
+}
+
+/** {@link clusterName}, with the cluster file that has selected it, if one has. */
+export async function selectedCluster(context: CliContext): Promise<{ readonly name: string; readonly file?: string }> {
   const { target } = await resolveTargetAt(context, undefined, false);
-  if (target.kind === "file") return await context.library.clusterOfFile(target);
-  return target.name;
+  if (target.kind !== "file") return { name: target.name };
+  return { name: await context.library.clusterOfFile(target), file: target.path };
 }
 
 /**
@@ -73,5 +78,6 @@ export function notesTo(context: CliContext): Emit {
 
 /** Opens the cluster that a command acts on. */
 export async function openCluster(context: CliContext, emit: Emit = waitsTo(context)): Promise<Cluster> {
-  return await context.library.open(await clusterName(context), emit);
+  const { name, file } = await selectedCluster(context);
+  return await context.library.open(name, emit, file);
 }

@@ -7,7 +7,7 @@ import { followManager } from "./docker/context.ts";
 import { endIfDryRun } from "./dry-run.ts";
 import { exitCodeOfOutcome, exitCodes } from "./exit-code.ts";
 import { forCluster } from "./for-cluster.ts";
-import { clusterName } from "./open-cluster.ts";
+import { selectedCluster } from "./open-cluster.ts";
 import { printJson } from "./output.ts";
 import { errorJson } from "./render/error.ts";
 import { openProgress } from "./render/progress/progress.ts";
@@ -35,13 +35,13 @@ export async function perform(
 ): Promise<number> {
   const { library } = context;
   const { dryRun } = context.globals;
-  const target = on ?? (await clusterName(context));
+  const { name: target, file } = on === undefined ? await selectedCluster(context) : { name: on, file: undefined };
   const progress = openProgress(context, context.globals.traceFile);
   const intro = announcement(context, progress.emit);
   let result: Performed | number;
   try {
     await using cluster = await (typeof target === "string"
-      ? library.open(target, intro.emit)
+      ? library.open(target, intro.emit, file)
       : library.openDescribed(target, intro.emit));
     result = await work(cluster, intro);
     if (typeof result !== "number") {

@@ -106,6 +106,13 @@ it.each(["with ids", "by name only, as releases made them"])(
   },
 );
 
+it("follows the file of the repository before its first up, not the one in the export", async () => {
+  await commit("node9", "edge1", "mg9");
+  await belt("admin", "up --yes --allow-remove");
+  await belt("runner", "stack ls");
+  expect(await belt("runner", "ls")).not.toContain("mg1");
+});
+
 it("pins a new machine for plain ssh", async () => {
   await replaceNode2();
   await belt("runner", "ssh-config");

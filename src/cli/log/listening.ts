@@ -11,9 +11,9 @@ export function listening(library: Library, hear: Emit, named: (cluster: string)
     };
   return {
     ...library,
-    open: async (name, emit) => {
+    open: async (name, emit, file) => {
       named(name);
-      return await library.open(name, both(emit));
+      return await library.open(name, both(emit), file);
     },
     openDescribed: async (description, emit) => {
       if (description.target.kind === "cluster") named(description.target.name);
