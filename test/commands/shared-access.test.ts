@@ -126,6 +126,7 @@ describe("ended access", () => {
   it.each([[all], [["mg1"]]])("does not come back from a backup after the loss of %j", async (lost) => {
     await using team = await openTeam();
     await team.give("a");
+    await team.copy("c");
     await team.belt("a", "backup --to ../backups --yes");
     await team.belt("a", "access rm cara");
     changeWorld(team.at(), ({ machines }) => ({
@@ -134,7 +135,7 @@ describe("ended access", () => {
     await mkdir(team.at("b"));
     const said = await team.belt("b", "restore ../backups --yes");
     expect(said.includes("access add cara --days 30")).toBe(lost === all);
-    await team.belt("b", "up --yes");
+    await team.belt("c", "up --yes");
     expect(team.accepting()).toEqual([]);
   });
 });

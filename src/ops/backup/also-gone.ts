@@ -19,7 +19,6 @@ import { isOpen } from "../../swarm/tasks/placement.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
 import { belt } from "../../util/finding.ts";
-import { readTextIfThere } from "../../util/fs/files.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { endLostAccess } from "../access/change-access.ts";
 import { pushedTo } from "../images/pushed-label.ts";
@@ -36,7 +35,6 @@ export async function alsoGone(
     context.spec.backup?.volumes ? lostDumps(managers, backup, signal) : [],
     lostImages(context, managers, former, signal),
     lostWatchers(context, managers, signal),
-    outdatedFiles(context, backup),
   ]);
   signal.throwIfAborted();
   return gone.flat();
@@ -110,14 +108,6 @@ async function lostWatchers(
     const state = answer?.status === "fulfilled" ? "is gone" : "could not be checked";
     return `The watcher on ${name} ${state}. To install it: ${belt("watch install", name)}`;
   });
-}
-
-async function outdatedFiles({ id, folder }: ClusterContext, backup: Backup): Promise<readonly string[]> {
-  const hostKeys = (await readTextIfThere(folder.knownHosts))?.match(/AAAA\S+/g) ?? [];
-  if (id !== backup.id || hostKeys.every((key) => backup.knownHosts.includes(key))) return [];
-  return [
-    `Exports from before the restore lack the new machines. To make a new one: ${belt("export", `${backup.name}-restored.age`)}`,
-  ];
 }
 
 /** Ends the access that only the backup vouches for. Returns a sentence for each operator, and one for the keys of its cluster file. */
