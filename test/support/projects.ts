@@ -53,7 +53,7 @@ export const projects = [
     need: "strace",
     include: [
       "test/sweeps/*.test.ts",
-      "test/long/{compose-reference,data-matrix,faulty-engines,template-pairs,workflow}.test.ts",
+      "test/long/{access-histories,compose-reference,data-matrix,faulty-engines,template-pairs,workflow}.test.ts",
       "test/long/{large-swarm,thousands,watch-month,watch-volumes}.test.ts",
       "test/long/openstack-api.test.ts",
       "test/promises/stored/plans.test.ts",
