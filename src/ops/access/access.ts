@@ -4,18 +4,10 @@ import { underLock } from "../../core/run/under-lock.ts";
 import { type ClientCertificates, ensureClientCertificates } from "../../state/keys/keys.ts";
 import type { Outcome } from "../../state/result.ts";
 import { BeltError } from "../../util/errors.ts";
-import type { FindingReport } from "../../util/finding.ts";
 import { removePath } from "../../util/fs/files.ts";
 import type { Secret } from "../../util/secret.ts";
 import type { Operator, WantedAccess } from "./operators.ts";
-
-/** Who has access to a cluster now. */
-export interface AccessReview {
-  /** Each with the names of the machines that accept their key. */
-  readonly operators: readonly (Operator & { readonly machines: readonly string[] })[];
-  /** Where machines differ from the record, and what could not be asked. */
-  readonly findings: readonly FindingReport[];
-}
+import type { AccessReview } from "./review.ts";
 
 /** The operators' own access: each has an SSH key and a certificate for the engines, both with an expiry date. */
 export interface Access {

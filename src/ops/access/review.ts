@@ -1,10 +1,17 @@
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
-import { reportOf, unknown } from "../../util/finding.ts";
+import { type FindingReport, reportOf, unknown } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import type { AccessReview } from "./access.ts";
-import { isActive, readOperators } from "./operators.ts";
+import { isActive, type Operator, readOperators } from "./operators.ts";
 import { type AccessContext, accepting, accessFindings, findRecord, surveyAccess } from "./survey.ts";
+
+/** Who has access to a cluster now. */
+export interface AccessReview {
+  /** Each with the names of the machines that accept their key. */
+  readonly operators: readonly (Operator & { readonly machines: readonly string[] })[];
+  /** Where machines differ from the record, and what could not be asked. */
+  readonly findings: readonly FindingReport[];
+}
 
 /** Who has access now. If the machines cannot be listed, as without the provider's token, this is the folder's copy. */
 export async function reviewAccess(context: AccessContext, signal: AbortSignal): Promise<AccessReview> {

@@ -129,7 +129,7 @@ export function accessFindings(survey: Survey): readonly Finding[] {
     if (names.length === 0) return [];
     if (operator.ended) {
       const byUp = hosts.some((host) => editFor(host, [operator]).changes.length > 0);
-      const message = `${where}, although that access has ended${byUp ? "" : "; belt up leaves a line that is not from its record"}`;
+      const message = `${where}, although that access has ended${byUp ? "" : "; the line is not from the cluster's record"}`;
       return [{ ...warning("access.ended", "access", message, end), machines: names, byUp }];
     }
     if (isConfirmed(operator) || unread) return [];
