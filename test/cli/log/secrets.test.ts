@@ -47,7 +47,7 @@ it("no token, key or passphrase reaches a log, whatever is done with them", asyn
   await run("keys encrypt");
   await run("scale workers=2 --yes", { BELT_KEYS: passphrase });
   await run("keys decrypt", { BELT_KEYS: passphrase });
-  await run("access add anna anna.age", {}, 1); // the hosts of this world have no file for her key
+  await run("access add anna anna.age");
 
   const logs = await filesIn(path.join(folder.path, ".belt/shop/log"));
   for (const command of ["up", "access add", "keys encrypt", "scale"]) expect(logs).toContain(`belt ${command}`);
