@@ -29,7 +29,7 @@ class Here extends ScriptedConnection {
   }
 
   override async exec([file = "", ...words]: readonly string[], { stdin }: ExecOptions): Promise<ExecResult> {
-    const env = { PATH: process.env["PATH"], HOME: this.#home, TZ: "XXX-2" };
+    const env = { PATH: process.env["PATH"], HOME: this.#home, TZ: "EET-2" };
     const input = typeof stdin === "string" ? stdin : "";
     const { status, stdout, stderr } = spawnSync(file, words, { env, input, encoding: "utf8" });
     return { code: status ?? 1, stdout, stderr };
