@@ -53,6 +53,14 @@ test("a change that a folder has had can be edited further, and taken back", asy
   expect(await team.belt("a", "up --yes")).not.toContain("undoes");
 });
 
+test("an edit without effect does not outdate other copies", async () => {
+  await using team = await openFolders();
+  await team.edit("a", "groups:", "protect: false\ngroups:");
+  await team.edit("a", "machines: mg1", "machines: 'mg[1:1]', availability: active");
+  await team.belt("a", "up --yes");
+  expect(await team.belt("b", "up --yes")).toContain("Nothing changed");
+});
+
 test("a colleague's --set is kept, and the advice takes it over", async () => {
   await using team = await openFolders();
   await team.belt("a", "up --yes --set groups.managers.labels.tier=two");

@@ -142,6 +142,12 @@ it("refuses to drop a label that a service needs, and puts it back if the guard 
   expect((await world.up()).kind).toBe("unchanged");
 });
 
+it("takes a service's only node away with --allow-outage", async () => {
+  await using world = await open(undefined, { allowOutage: true }, groupsOf("mg[1:2]", "node1"));
+  await world.with((one) => one.nodes.change(["node1"], { ...accepting, change: { kind: "promote" } }, signal));
+  expect(world.node("node1").role).toBe("manager");
+});
+
 it("names the command that gives a service's only node its role back", async () => {
   await using world = await open(undefined, {}, groupsOf("mg[1:2]", "node1"));
   const change = (kind) =>

@@ -57,7 +57,7 @@ beforeAll(async () => {
   await must(rig, "up --yes");
   await must(rig, `--host mg1,node1 docker import ${await busyboxTar(cwd)} ${image}`);
   writeFileSync(path.join(cwd, "shop.yml"), JSON.stringify({ services: { web }, volumes: { data: {} } }));
-  await must(rig, "stack deploy -c shop.yml shop");
+  expect(await must(rig, "stack deploy -c shop.yml shop")).toMatch(/Deploying shop to cluster \w/);
   await on(
     rig,
     "node1",

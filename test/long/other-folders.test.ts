@@ -152,6 +152,18 @@ describe("a restore from another folder", () => {
     await team.belt("a", "up --yes");
   });
 
+  it("is suspected when the manager that it gave up starts while its own is off", async () => {
+    await using team = await withoutManager();
+    await team.belt("a", `${restore} --lost mg1`);
+    team.cutPower("mg2");
+    const [, advice] = /restored the swarm on mg2, mg1 would .*?find out: belt (.*?),/.exec(
+      await team.belt("b", "start mg1"),
+    );
+    await team.belt("b", advice);
+    team.cutPower("mg1");
+    expect(await team.belt("b", "recover --yes", 4)).toContain("mg1 was declared lost in a restore");
+  });
+
   it("blocks new managers while it is unfinished, and can be finished from here", async () => {
     await using team = await withoutManager();
     let readsSinceStart = Number.NEGATIVE_INFINITY;
@@ -197,6 +209,7 @@ describe("a colleague's balancer and DNS records", () => {
     await team.write("c", usual);
     await team.belt("c", "import ../shop.age");
     team.cutPower("mg1");
+    expect((await team.run("c", "down shop")).output).toContain("Take care: no manager answers");
     expect(await team.belt("c", "down shop --yes")).toContain("that this folder knows of");
     expect(team.world().records).toEqual([]);
   });
@@ -218,6 +231,21 @@ it("gives a new node the labels of the one that a colleague has removed", async 
   await team.belt("a", "rm node1 --no-file --yes");
   await team.belt("b", "up --yes");
   expect(swarm().nodes.map(({ labels }) => labels.rack)).toEqual(["r7", "r7"]);
+});
+
+it("says so if the swarm does not take the record of a changed file", async () => {
+  await using team = await open();
+  await team.write("a", `${usual}protect: true\n`);
+  team.change(() => ({ hasSwarmLabels: false }));
+  expect(await team.belt("a", "up --yes")).toContain("could not record this cluster file");
+});
+
+it("takes the cluster down from a file with a group that a colleague has removed", async () => {
+  await using team = await open(`${usual}  boxes: { role: none, machines: box1, provider: world }\n`);
+  await team.write("a", usual);
+  await team.belt("a", "up --yes --allow-remove");
+  await team.belt("b", "up --yes", 4);
+  await team.belt("b", "down shop --yes");
 });
 
 it("learns of a swarm that was started after the folder was copied", async () => {

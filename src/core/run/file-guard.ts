@@ -11,7 +11,7 @@ import {
   wasWatched,
   withApplied,
 } from "../shared/applied-file.ts";
-import { settingsOf } from "../shared/file-settings.ts";
+import { effectOf, settingsOf } from "../shared/file-settings.ts";
 import type { EditedFile } from "./file-edit.ts";
 
 /** What a command does with the cluster file. */
@@ -70,6 +70,7 @@ export class FileGuard {
     if (context.stale || !(isWhole || file)) return;
     this.#applied = {
       settings: await settingsOf(context, file?.change.after || undefined),
+      effect: file ? undefined : effectOf(context),
       before: isWhole ? undefined : await settingsOf(context),
       isPipeline: isCheckout(context, await appliedKeys(context)),
     };
@@ -80,13 +81,15 @@ export class FileGuard {
     const [context, applied, met] = [this.#context, this.#applied, this.#labels];
     if (!applied || !met) return;
     const change = async (now: SwarmObject["labels"]): Promise<SwarmObject["labels"]> => {
-      const { labels, at } = withApplied(context, now, applied);
-      if (!applied.before || !this.#isBehind) await markSeen(context, at);
-      return labels;
+      const next = withApplied(context, now, applied);
+      if (!applied.before || !this.#isBehind) await markSeen(context, next.at);
+      return next.labels;
     };
-    if (Object.entries(withApplied(context, met, applied).labels).every(([key, text]) => met[key] === text)) return;
+    const { labels, at } = withApplied(context, met, applied);
+    if (Object.entries(labels).every(([key, text]) => met[key] === text)) return;
     await context.lock.label(change, signal).catch((error: unknown) => {
       signal.throwIfAborted();
+      if (at === undefined) return; // a first record has no change that could be undone
       const message = `could not record this cluster file in the swarm, so an older copy can undo it until the next belt up: ${messageOf(error)}`;
       emit(context, { event: "note", message });
     });

@@ -13,7 +13,7 @@ import { parseJson } from "../../util/text/json.ts";
 import { appliedKeys, isCheckout } from "../applied-keys.ts";
 import type { ClusterContext } from "../context.ts";
 import { upCommand } from "../run/outcome.ts";
-import { type Settings, settingsOf } from "./file-settings.ts";
+import { effectOf, type Settings, settingsOf, showsInEffect } from "./file-settings.ts";
 
 const label = "belt.file";
 
@@ -28,10 +28,12 @@ const schema = z.looseObject({
   checkedOut: z.string().default(""),
   /** The values that the file was last applied with, as arguments of `--set`. */
   sets: z.array(z.string()).default([]),
+  /** What the file meant at its last change, if it was applied as a whole. */
+  effect: z.string().optional(),
 });
 
 type AppliedFile = Readonly<z.infer<typeof schema>>;
-type Change = AppliedFile["changes"][number];
+type Change = AppliedFile["changes"][number] & { readonly isRemoval?: boolean };
 type Labels = SwarmObject["labels"];
 type Folder = Pick<ClusterContext, "deps" | "folder" | "given" | "journal" | "source" | "spec" | "stale">;
 
@@ -64,7 +66,11 @@ export async function standingOf(context: Folder, labels: Labels, edited?: strin
   if (!record || unseen.length === 0) return { lacking: [], reverted: [], sets: [] };
   const own: Settings = context.stale ? new Map() : await settingsOf(context);
   const versions = edited && !context.stale ? [own, await settingsOf(context, edited)] : [own];
-  const undone = unseen.filter(({ key, was }) => versions.every((one) => was.includes(one.get(key) ?? "")));
+  const meansTheSame = record.effect === effectOf(context);
+  const undone = unseen
+    .filter(({ key, was }) => versions.every((one) => was.includes(one.get(key) ?? "")))
+    .filter(({ key }) => !(meansTheSame && showsInEffect(key)))
+    .map((change) => ({ ...change, isRemoval: !Object.hasOwn(record.settings, change.key) }));
   const checkedOut = isCheckout(context, await appliedKeys(context)) ? record.checkedOut : "";
   return {
     lacking: undone.filter(({ at }) => at > checkedOut),
@@ -97,7 +103,10 @@ export function refusalOf(
 ): BeltError | undefined {
   const isBelow = (key: string, parent: string): boolean =>
     parent.split(".").every((part, index) => part === "*" || part === key.split(/[.#]/)[index]);
-  const concerned = lacking.filter(({ key }) => keys?.some((parent) => isBelow(key, parent)) ?? true);
+  // Only a command that applies the whole file would bring a removed host or group back.
+  const isGone = ({ key, isRemoval }: Change): boolean =>
+    isRemoval === true && ["groups.*.hosts", "groups.*.provider"].some((parent) => isBelow(key, parent));
+  const concerned = lacking.filter((one) => keys?.some((parent) => isBelow(one.key, parent) && !isGone(one)) ?? true);
   if (concerned.length === 0) return undefined;
   const up = upCommand(context);
   const values =
@@ -122,6 +131,7 @@ export async function markSeen({ folder }: Folder, at: string | undefined): Prom
 /** What a command has applied. */
 export interface Applied {
   readonly settings: Settings;
+  readonly effect: string | undefined;
   /** The settings before its edit of the file, if it has applied only that edit. */
   readonly before: Settings | undefined;
   readonly isPipeline: boolean;
@@ -131,7 +141,7 @@ export interface Applied {
 export function withApplied(
   context: Folder,
   labels: Labels,
-  { settings, before, isPipeline }: Applied,
+  { settings, effect, before, isPipeline }: Applied,
 ): { readonly labels: Labels; readonly at: string | undefined } {
   const record = recordIn(labels) ?? schema.parse({ settings: Object.fromEntries(before ?? settings), changes: [] });
   const { clock, username, hostname } = context.deps;
@@ -156,7 +166,7 @@ export function withApplied(
     settings: Object.fromEntries(applied),
     changes,
     ...(isPipeline && !before && { checkedOut: last ?? "" }),
-    ...(last === at && !before && { sets: setsOf(context) }),
+    ...(last === at && (before ? { effect: undefined } : { sets: setsOf(context), effect })),
   };
   return { labels: { [label]: JSON.stringify(next) }, at: last };
 }

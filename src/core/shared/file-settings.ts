@@ -33,6 +33,17 @@ export async function settingsOf(
   return new Map(await Promise.all(digests));
 }
 
+/** A digest of what the file means, which stays the same when a default is spelled out or a range is written another way. */
+export function effectOf({ spec }: Pick<ClusterContext, "spec">): string {
+  const { engine, host, groupHosts, groupRollouts, swarm, firewall, balancer, watch, protect, machines } = spec;
+  return digest([engine, host, groupHosts, groupRollouts, swarm, firewall, balancer, watch, protect, machines]);
+}
+
+/** Whether a change of this setting shows in {@link effectOf}, which has no credentials and no files' contents. */
+export function showsInEffect(key: string): boolean {
+  return !/^(dns|backup|engine\.(proxy|registries)|watch\.notify)|host\.files/.test(key);
+}
+
 function settingsIn(key: string, tree: Tree | undefined): readonly (readonly [string, Tree])[] {
   if (!tree) return [];
   const [entries, items] = [entriesOf(tree), itemsOf(tree)];

@@ -283,7 +283,7 @@ function stillLacking(
   const files = outlineIn(file, deps.env).copied.filter((name) => !file.files.has(name));
   const placeOf = (name: string): string => (name.startsWith("~/") ? name : path.resolve(folder, name));
   return [
-    ...lackingValues({ ...bundle, credentials: {} }, file),
+    ...lackingValues({ ...bundle, credentials: {} }, file, deps.env),
     ...[...files, ...file.missingKeys].map((name) => `${name} is not included: copy it to ${placeOf(name)}`),
   ];
 }

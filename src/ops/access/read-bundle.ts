@@ -127,10 +127,14 @@ export function lacksOf(bundle: Bundle, builtIn: readonly string[]): readonly st
 }
 
 /** Those of {@link lacksOf} that are variables and `--set` values. Pure. */
-export function lackingValues({ credentials = {}, references = [] }: Bundle, file: FileWithValues): readonly string[] {
+export function lackingValues(
+  { credentials = {}, references = [] }: Bundle,
+  file: FileWithValues,
+  env: NodeJS.ProcessEnv = {},
+): readonly string[] {
   const isLacking = (text: string) => openVariables(text, file.given).some((name) => !Object.hasOwn(credentials, name));
   const { asked, unset } = outlineIn(file, {});
-  const variables = asked.filter((name) => isLacking(`\${${name}}`));
+  const variables = asked.filter((name) => !env[name] && isLacking(`\${${name}}`));
   const sets = references.filter((set) => !file.given.sets.includes(set) && isLacking(set));
   return [
     ...variables.map((name) => {

@@ -15,7 +15,7 @@ import { removePath } from "../../util/fs/files.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { removeMachines } from "../membership/destroy.ts";
 import { leaveAll } from "../membership/leave.ts";
-import { refuseProtected } from "./protection.ts";
+import { refuseProtected, unseenEdits } from "./protection.ts";
 
 /**
  * Removes everything that `up` created, except disks, and nothing else: DNS records and the balancer, the machines, the other resources, and the keys. The swarm ends with
@@ -36,10 +36,8 @@ export async function down(
   const answer = await asked;
   context.lock.leaveSwarm(); // a lease would outlast a `down` that fails, and block the next
   for (const place of placesElsewhere(context)) await context.journal.record({ kind: "resource", place });
-  if (answer?.kind !== "answered" && machines.length > 0 && context.journal.state.swarmId !== undefined) {
-    const message = "no manager answers, so only the DNS records and balancers that this folder knows of are removed";
-    emit(context, { event: "note", message });
-  }
+  if (answer?.kind !== "answered" && machines.length > 0 && context.journal.state.swarmId !== undefined)
+    emit(context, { event: "note", message: unseenEdits });
   if (await removeAfter(context, { leavesRecords: options.forget }, signal)) results.changed = true;
   if (await leaveAll(context, existing, results, signal, asked))
     await removeMachines(context, machines, results, signal);

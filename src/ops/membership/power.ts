@@ -3,7 +3,7 @@ import { nodesByMachine } from "../../core/observe/identity.ts";
 import { managerOrNone } from "../../core/observe/leader.ts";
 import { managerAmong, managerNow } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
-import type { Observed } from "../../core/observe/observed.ts";
+import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { enforce, judgeChange } from "../../core/plan/guards.ts";
 import { stoppedLabel } from "../../core/plan/owned-labels.ts";
 import { type PresentView, pickViews } from "../../core/plan/pick.ts";
@@ -26,6 +26,7 @@ import { type Holds, holdServices, releaseReturned } from "../drain/held-service
 import { changeEach, unpaused } from "../drain/move-tasks.ts";
 import { withTasksStopped } from "../drain/stop-tasks.ts";
 import { lastLook } from "../drain/stopped-empty.ts";
+import { warnOfLostManagers } from "./lost-managers.ts";
 import { type Certified, noteCertificates, type Returning, reachAgain } from "./reach-again.ts";
 import { holdUnlockKey, unlockAgain } from "./unlock.ts";
 
@@ -168,11 +169,8 @@ export async function powerAll(
   if (action === "start" && hasQuorum && results.failures.length === 0) await undrain(context, observed.nodes, signal);
   if (action === "start") await keepAccess(context, { names: new Set(names), results }, signal);
   await noteCertificates(context, certified, signal);
-  const { rebuilt } = context.journal.state;
-  for (const name of action === "stop" || !rebuilt?.restored ? [] : rebuilt.outdated.intersection(new Set(names))) {
-    const message = `${name} was declared lost in a restore, and may now run the old swarm beside the restored one: see belt status`;
-    emit(context, { event: "note", message });
-  }
+  const started = action === "stop" ? [] : targets.map(({ machine }) => machine);
+  warnOfLostManagers(context, started, [...machinesIn(observed).values()]);
   const { failed } = results;
   await context.journal.closeOpen(
     ({ operation, on }) => operation === "power" && names.includes(on) && !failed.has(on),

@@ -18,6 +18,7 @@ import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { diagnoseFailures } from "../apply/diagnose-failures.ts";
 import { expiredAs } from "../membership/expired.ts";
+import { warnOfLostManagers } from "../membership/lost-managers.ts";
 import { allCurrent } from "../membership/mark-rebuilt.ts";
 import { applyPower, undrain } from "../membership/power.ts";
 import { restartEngineOn } from "../membership/restart-engine.ts";
@@ -126,6 +127,7 @@ async function switchOn(work: Work, signal: AbortSignal): Promise<void> {
   const revived = restarted.filter(({ name }) =>
     work.managers.some((one) => one.name === name && needsEngineRestart(one)),
   );
+  warnOfLostManagers(context, off, [...(context.fleet.lastList?.values() ?? [])]);
   await Promise.allSettled([
     ...off.map((machine) =>
       results.phase(machine.name, "power", () => applyPower(context, "start", { machine }, signal)),

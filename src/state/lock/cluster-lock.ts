@@ -131,6 +131,8 @@ export class ClusterLock implements Lock {
   #renewed: { readonly nowMs: number; readonly elapsedMs: number } | undefined;
   /** When the last attempt to renew ended. */
   #triedMs = 0;
+  /** Why the command went on without a lease. */
+  #givenUp: unknown;
   #renewing: Promise<void> | undefined;
   #beating: Promise<void> | undefined;
 
@@ -166,9 +168,10 @@ export class ClusterLock implements Lock {
     });
   }
 
-  /** Sets labels of the swarm under the lease; nothing if the swarm is gone. */
+  /** Sets labels of the swarm under the lease; nothing if the swarm is gone. Fails if the swarm did not take the lease. */
   async label(change: LabelChange, signal: AbortSignal): Promise<void> {
     await this.assertHeld();
+    if (!this.#client && this.#givenUp) throw this.#givenUp;
     if (!this.#client) return;
     await despiteConflicts(async () => {
       const { labels, version } = await this.#writer.swarm.inspect(signal);
@@ -297,7 +300,9 @@ export class ClusterLock implements Lock {
       if (isBeltError(error, "engine.conflict", "guard.lock", "state.newer")) throw error;
       if (isExpired && wasSuspended)
         throw this.#end("the lock in the swarm expired while this command was suspended", error);
-      if (isExpired) this.leaveSwarm();
+      if (!isExpired) return;
+      this.#givenUp = error;
+      this.leaveSwarm();
     });
   }
 

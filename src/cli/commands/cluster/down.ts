@@ -2,7 +2,7 @@ import { idsOf } from "../../../api/approvals.ts";
 import type { Cluster } from "../../../api/types.ts";
 import { hostProvider } from "../../../config/checks/hosts.ts";
 import type { MachineView } from "../../../core/observe/observed.ts";
-import { refuseProtected } from "../../../ops/apply/protection.ts";
+import { refuseProtected, unseenEdits } from "../../../ops/apply/protection.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { dryRun, trace } from "../../arguments/options.ts";
@@ -98,6 +98,8 @@ async function confirmDown(
       "The key of the volume backups is deleted too. Only a backup or export of the cluster, or the output of belt volume key, then opens them.",
     );
   if (context.globals.yes && what.named) return true;
+  const { nodes, swarmKnown } = await cluster.observe({ swarm: true }, context.signal);
+  if (swarmKnown && !nodes) say(context, `Take care: ${unseenEdits}.`);
   return await confirmByTyping(context, cluster.name, {
     text: "Type the cluster's name to remove all of this:",
     what: `removing cluster ${cluster.name} (${compressNames(names) || what.resources.join(", ")})${context.globals.yes ? " without naming it" : ""}`,
