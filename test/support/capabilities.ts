@@ -27,7 +27,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   scale: ["test/long/{large-swarm,many-tasks,sixty}.test.ts"],
   drain: ["test/long/{data,data-matrix,evacuate,owners-services,power,requests}.test.ts"],
   hosts: [
-    "test/integration/{given-half-way,host-firewall,moved-hosts,odd-hosts,ssh-provider}.test.ts",
+    "test/integration/{given-half-way,host-firewall,hosts-in-use,moved-hosts,odd-hosts,ssh-provider}.test.ts",
     "test/long/{adoption,old-access}.test.ts",
   ],
   images: ["test/long/{prune,push}.test.ts"],

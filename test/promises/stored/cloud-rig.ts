@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
+import { getCallSites } from "node:util";
 import type { Clock } from "../../../src/util/async/clock.ts";
 import { runProcess } from "../../../src/util/process/processes.ts";
 import type { CloudMachine } from "../../support/clouds/hosts.ts";
@@ -45,8 +46,8 @@ export function withoutDeadlines(clock: Clock): Clock {
     now: () => clock.now(),
     elapsed: () => clock.elapsed(),
     sleep: async (ms, signal) => {
-      const frames = new Error().stack?.split("\n").slice(2);
-      const caller = frames?.find((frame) => !frame.includes("/util/async/clock."));
+      const frames = getCallSites(6, { sourceMap: false }).map(({ scriptName }) => scriptName);
+      const caller = frames.slice(1).find((frame) => !frame.includes("/util/async/clock."));
       if (!caller?.includes("/util/async/deadline.")) return await clock.sleep(ms, signal);
       if (!signal.aborted) await once(signal, "abort");
       throw signal.reason;
