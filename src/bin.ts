@@ -28,6 +28,8 @@ async function start(): Promise<void> {
   } catch {} // then each start compiles
   // Each schema is used a few times: to compile it first, as zod does by default, takes longer. Schemas ask when they are made.
   Object.assign(globalThis, { __zod_globalConfig: { jitless: true } });
+  // The AWS SDK warns that its future versions need a newer Node.js, which is not the user's concern.
+  if (least === "20.19") process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] = "true";
   limitGarbage();
   const { realIo } = await import("./cli/host/dependencies.ts");
   const { main } = await import("./cli/main.ts");

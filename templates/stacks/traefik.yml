@@ -88,6 +88,7 @@ services:
       test: [CMD, traefik, healthcheck, --ping]
       interval: 10s
     deploy:
+      labels: { belt.backup: live } # the certificates are one plain file
       placement:
         constraints: ["node.hostname == ${DATA_NODE:?name the node that keeps the data}"]
 

@@ -55,6 +55,17 @@ it("refuses to change a mode back, with a fix that leads to that release", async
   expect([(await rollback(1)).error, tags()]).toEqual([undefined, ["1", "1"]]);
 });
 
+it("says that a rollback brings back an earlier secret", async () => {
+  const [first, second] = ["one", "two"].map((name) => ({ spec: { Name: name }, version: 1 }));
+  changeSwarm(() => ({ secrets: { first, second } }));
+  for (const name of ["one", "two"])
+    await deploy({ web: app(1, { secrets: ["key"] }) }, {}, { secrets: { key: { external: true, name } } });
+  const warning = "shop_web gets the earlier value of the secret key";
+  expect((await rollback()).notes).toContain(warning);
+  const again = await during(() => world().with((one) => one.nodes.rollback("shop_web", {}, signal)));
+  expect(again.notes).toContain(warning);
+});
+
 it("names a service before it removes it", async () => {
   await deploy({ web: app(1) });
   await deploy({ web: app(1), api: app(1) });

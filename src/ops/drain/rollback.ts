@@ -8,6 +8,7 @@ import type { Machine } from "../../providers/provider.ts";
 import type { Outcome } from "../../state/result.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { ManagerApi, RawObject, ServiceSpecs, SwarmService } from "../../swarm/engine.ts";
+import { earlierSecrets } from "../../swarm/stacks/spec.ts";
 import { haltedSpec, haltOf, pinnedLike, refuseHalted } from "../../swarm/tasks/data-spec.ts";
 import { judgeAll } from "../../swarm/tasks/judge.ts";
 import { isSameSpec } from "../../swarm/tasks/previous-spec.ts";
@@ -81,6 +82,8 @@ export async function checkRollback(context: LiveCluster, name: string, signal: 
       hint: "The service was never updated, or Docker has already rolled it back, or belt 0.1.0 has moved its tasks since the update. Deploy the spec that you want.",
     });
   if (!haltOf(first.spec)?.lacks) refuseHalted(first.spec);
+  const message = earlierSecrets(first.spec, previous);
+  if (message) emit(context, { event: "note", message });
   return { machines, manager, service, first, previous };
 }
 

@@ -112,7 +112,10 @@ function deadVoter(node: SwarmNode, nodes: readonly SwarmNode[]): BeltError {
     "swarm.unverified",
     `${machineNameOf(node)} (${node.id}) is still a manager and does not answer; ${left}`,
     {
-      hint: "Run the same command again once belt status shows that node as down.",
+      hint:
+        node.status === "down"
+          ? "To bring it back or replace it: belt recover"
+          : "Run the same command again once belt status shows that node as down.",
     },
   );
 }

@@ -2,7 +2,7 @@ import { emit, type LiveCluster } from "../../core/context.ts";
 import type { Outcome } from "../../state/result.ts";
 import { type LiveStack, withConfigs } from "../../swarm/stacks/live.ts";
 import { type Content, contentOf, type Revision } from "../../swarm/stacks/revisions.ts";
-import { imageOf, isMigration, modeOf, nameOf, withValue } from "../../swarm/stacks/spec.ts";
+import { earlierSecrets, imageOf, isMigration, modeOf, nameOf, withValue } from "../../swarm/stacks/spec.ts";
 import { unpinnedSpec } from "../../swarm/tasks/data-spec.ts";
 import { BeltError } from "../../util/errors.ts";
 import { belt } from "../../util/finding.ts";
@@ -89,6 +89,10 @@ async function prepare(
       event: "note",
       message: `the migration ${migration} is not run again, and its changes to the data are not undone`,
     });
+  for (const spec of services) {
+    const message = earlierSecrets(live.services.get(nameOf(spec))?.spec ?? spec, spec);
+    if (message) emit(context, { event: "note", message });
+  }
   const other = to === undefined && otherWayBack(live, target);
   if (other) emit(context, { event: "note", message: other });
   return {

@@ -122,6 +122,16 @@ export function withReferences(
     : result;
 }
 
+/** The warning for a rollback that changes what a secret's file holds. A task with an outdated password may well keep running. */
+export function earlierSecrets(now: RawObject, earlier: RawObject): string | undefined {
+  const byFile = (spec: RawObject) =>
+    new Map(listAt(spec, ...container, "Secrets").map((one) => [valueAt(one, "File", "Name"), one["SecretName"]]));
+  const present = byFile(now);
+  const files = [...byFile(earlier)].flatMap(([file, name]) => ((present.get(file) ?? name) === name ? [] : file));
+  if (files.length === 0) return undefined;
+  return `${nameOf(now)} gets the earlier value of the secret ${files.join(", ")}: if that is no longer valid, its tasks may run but not work`;
+}
+
 /** The networks, secrets and configs of a service. */
 export function referencesIn(spec: RawObject): readonly Reference[] {
   const found: Reference[] = [];

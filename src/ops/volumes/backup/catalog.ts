@@ -85,7 +85,10 @@ export function choose(
   if (newer && !named) throw newer;
   if (backup !== undefined && !named) throw none(` ${backup}`);
   if (backups.length === 0)
-    throw none("", "Check backup.volumes.to in the cluster file, or make one: belt volume backup");
+    throw none(
+      "",
+      "Check that place in the cluster file, wait for a first backup that is running, or make one: belt volume backup",
+    );
   const byVolume = Map.groupBy(
     backups.filter((one) => !named || one === named || (one.at === named.at && one.volume !== named.volume)),
     ({ volume }) => volume,

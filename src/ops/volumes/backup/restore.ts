@@ -184,7 +184,7 @@ async function deliver(delivering: Delivering, signal: AbortSignal): Promise<voi
       await fetchBackup(new Restic(context, catalog.store, host), backup, { stage, asFile }, signal);
       emit(context, { event: "work-finished", work, effect: "changed" });
       if (backup.method === "live")
-        note(`${backup.id} was copied while the volume was in use, so a database in it may not open`);
+        note(`${backup.id} was copied while ${backup.volume} was in use, so a database in it may not open`);
     }
     const open: OpenLoad[] = [];
     for (const { loader, ...item } of staged) {
