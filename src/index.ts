@@ -154,7 +154,7 @@ export type { SwarmNode, SwarmTask } from "./swarm/engine.ts";
 export type { ImageChange, StackRevision } from "./swarm/stacks/types.ts";
 export type { TaskPort } from "./swarm/tasks/evidence.ts";
 export type { Clock } from "./util/async/clock.ts";
-export { BeltError, type ErrorCode, isBeltError } from "./util/errors.ts";
+export { BeltError, type ErrorCode, type ErrorReason, isBeltError } from "./util/errors.ts";
 export type { Rung, Severity } from "./util/finding.ts";
 export type { ProcessOptions, ProcessResult, RunProcess } from "./util/process/processes.ts";
 export { compressNames, parseRange, parseRanges } from "./util/ranges/ranges.ts";

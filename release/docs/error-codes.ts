@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { exitCodeOf } from "../../src/cli/exit-code.ts";
-import { errorCodes } from "../../src/util/error-codes.ts";
+import { errorCodes, errorReasons } from "../../src/util/error-codes.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { code, table } from "./markdown.ts";
 
@@ -21,5 +21,7 @@ export function errorCodesPage(): string {
     ]);
     return `## Codes: ${group}\n\n${table(["code", "exit", "meaning", "what to do"], rows)}`;
   });
-  return `${[written.trimEnd(), ...sections].join("\n\n")}\n`;
+  const reasons = Object.entries(errorReasons).map(([name, meaning]) => [code(name), meaning]);
+  const ofUsage = `## Reasons\n\n${table(["`reason` of `usage.invalid`", "meaning"], reasons)}`;
+  return `${[written.trimEnd(), ...sections, ofUsage].join("\n\n")}\n`;
 }

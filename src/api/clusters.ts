@@ -61,7 +61,10 @@ export async function draftCluster(
   const folder = clusterFolder(home, name);
   const plugin = await loadPlugin(provider, await registryFor(deps, { folder: folder.path, paths: {} }));
   if ((await clusterNames(home)).includes(name))
-    throw new BeltError("usage.invalid", `cluster ${name} already exists`, { hint: `Use it: belt use ${name}` });
+    throw new BeltError("usage.invalid", `cluster ${name} already exists`, {
+      reason: "exists",
+      hint: `Use it: belt use ${name}`,
+    });
   const firewall = plugin.firewall === "provider" ? firewallFor(provider, deps.env["OPERATORS"]) : "";
   const { lines, notes } = await earlierSettings(provider, deps);
   const plain = ["version: 1", `name: ${name}`, `provider: ${provider}`, ...lines, `${firewall}groups: {}\n`].join(
@@ -93,9 +96,7 @@ function firewallFor(provider: string, operators: string | undefined): string {
   throw new BeltError(
     "usage.invalid",
     `machines on ${provider} are reachable from the internet, so belt needs to know which addresses may log in`,
-    {
-      hint: "Set OPERATORS to your own address: export OPERATORS=203.0.113.7/32",
-    },
+    { reason: "setting", hint: "Set OPERATORS to your own address: export OPERATORS=203.0.113.7/32" },
   );
 }
 

@@ -51,7 +51,10 @@ export async function swarmFile(
 ): Promise<string> {
   const [manager, ...others] = parseHostArguments([host]);
   if (!manager || others.length > 0)
-    throw new BeltError("usage.invalid", `${host} names several hosts`, { hint: "Name one manager of the swarm." });
+    throw new BeltError("usage.invalid", `${host} names several hosts`, {
+      reason: "ambiguous",
+      hint: "Name one manager of the swarm.",
+    });
   const { swarmFileText } = await import("../core/hosts/adopt/swarm-hosts.ts");
   const text = await swarmFileText({ manager, name, jump }, deps, signal);
   await checked(text, deps);

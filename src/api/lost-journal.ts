@@ -44,6 +44,7 @@ export async function findLostId(
   if (only === undefined) throw nothingFound(spec, id);
   if (others.length > 0)
     throw new BeltError("usage.invalid", `there are ${found.length} clusters named ${spec.name}: ${found.join(", ")}`, {
+      reason: "ambiguous",
       hint: `Choose one: belt refresh --id ${only}`,
     });
   if (id === undefined && (await ownerOf(sshKeyFile(folder))) === undefined) throw onlyNamed(spec, only);

@@ -94,9 +94,7 @@ export function readPlan({ file, text }: WrittenPlan, cluster: Cluster, now: Pla
     throw new BeltError(
       "usage.invalid",
       `${file} is a plan for another cluster: ${whose(planned)}; this is ${whose({ cluster: cluster.name, clusterId: idOf(cluster) })}`,
-      {
-        hint: `Name that cluster: belt up --cluster ${planned.cluster} --plan ${file}`,
-      },
+      { reason: "conflict", hint: `Name that cluster: belt up --cluster ${planned.cluster} --plan ${file}` },
     );
   const saved = planned.changes.map(keyOf);
   // Until a cluster exists, each command draws another id for it, and that is part of the names of its resources.
@@ -142,6 +140,7 @@ function parse(file: string, text: string): z.infer<typeof schema> {
 
 function notAPlan(file: string, cause?: unknown): BeltError {
   return new BeltError("usage.invalid", `${file} was not written by belt plan --out, or has been edited`, {
+    reason: "bad-file",
     hint: again(file),
     cause,
   });

@@ -84,6 +84,7 @@ export async function policyOf(
   if (service || isProvider) return service?.policy;
   const known = [...new Set([...Object.keys(providers), ...Object.keys(dnsServices)])].sort();
   throw new BeltError("usage.invalid", `there is no provider "${name}"`, {
+    reason: "not-found",
     hint: `Available: ${known.join(", ")}; for any other, install the package beltkit-provider-${name}.`,
   });
 }

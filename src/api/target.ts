@@ -99,6 +99,7 @@ async function targetNamed(name: string, clusters: readonly string[], around: Ar
   if (!mayBeTypo || (await around.exists(file))) return { kind: "file", path: file };
   const near = nearestName(name, known);
   throw new BeltError("usage.invalid", `there is no file, template or cluster ${name}`, {
+    reason: "not-found",
     hint: `${near === undefined ? "" : `Did you mean ${near}? `}Templates: ${templates.join(", ")}; clusters: ${clusters.join(", ") || "none"}.`,
   });
 }
@@ -117,6 +118,7 @@ export async function clusterFile(
     const [isThere, isOtherThere] = await Promise.all([exists(file), exists(other)]);
     if (isThere && isOtherThere)
       throw new BeltError("usage.invalid", `${folder} has both cluster.yml and cluster.yaml`, {
+        reason: "ambiguous",
         hint: "Remove one of them, or name the cluster with --cluster.",
       });
     if (isThere || isOtherThere) return isThere ? file : other;

@@ -59,6 +59,7 @@ export function watchOn(context: ClusterContext, openAs: OpenAs): Watch {
   const { spec, deps } = context;
   const notWatched = () =>
     new BeltError("usage.invalid", `the applied cluster file of ${spec.name} has no watch section`, {
+      reason: "setting",
       hint: "Add watch: {} to the cluster file, then run: belt up",
     });
   const change = async (of: (record: SharedRecord) => Partial<SharedRecord>, signal: AbortSignal) => {
@@ -75,6 +76,7 @@ export function watchOn(context: ClusterContext, openAs: OpenAs): Watch {
       const { runsOn } = options;
       if (runsOn !== undefined && ![...spec.machines, ...(spec.extras ?? [])].some(({ name }) => name === runsOn))
         throw new BeltError("usage.invalid", `${spec.name} has no machine ${runsOn}`, {
+          reason: "not-found",
           hint: "See the names: belt ls",
         });
       if (!options.dryRun) await requireAuthority(context.keys);

@@ -32,6 +32,7 @@ export function readTemplate(name: string, kind: Kind = "cluster"): Template {
   const names = Object.keys(texts).sort();
   const near = nearest(name, names);
   throw new BeltError("usage.invalid", `there is no ${kind === "stack" ? "stack " : ""}template "${name}"`, {
+    reason: "not-found",
     hint: near === undefined ? `existing templates: ${names.join(", ")}` : `did you mean ${near}?`,
   });
 }

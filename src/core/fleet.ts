@@ -134,5 +134,5 @@ export async function loadPlugin(name: string, providers: ProviderRegistry): Pro
   const load = Object.hasOwn(providers, name) ? providers[name] : undefined;
   if (load) return await load();
   const hint = `Available: ${Object.keys(providers).join(", ")}; for any other, install the package beltkit-provider-${name}, or give its path under "providers" in the cluster file.`;
-  throw new BeltError("usage.invalid", `there is no provider "${name}"`, { hint });
+  throw new BeltError("usage.invalid", `there is no provider "${name}"`, { reason: "not-found", hint });
 }

@@ -110,6 +110,7 @@ export async function readSpecText(
   if (old)
     return { file: path.relative(cwd, old.path), folder, ...convertBeltConfig(path.basename(folder), old.text, env) };
   throw new BeltError("usage.invalid", `there is no file ${path.relative(cwd, source.path)}`, {
+    reason: "missing-file",
     hint: "Name a cluster file or a template; `belt template ls` lists the templates.",
   });
 }

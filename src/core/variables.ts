@@ -148,6 +148,7 @@ function refuseUnknown({ sets, env, hidden }: Given, unset: readonly string[]): 
   const unknown = unset.find((name) => !known.includes(name));
   if (unknown === undefined) return;
   throw new BeltError("usage.invalid", `--unset ${unknown}: no such value is stored`, {
+    reason: "not-found",
     hint: known.length === 0 ? "No values are stored: remove --unset." : `Stored values: ${known.join(", ")}`,
   });
 }

@@ -48,6 +48,7 @@ export function defineDns(dnsService: DnsDefinition): ProviderPlugin {
   const { contract, name, title, policy } = dnsService;
   const refuse = (): never => {
     throw new BeltError("usage.invalid", `${name} is a DNS service, and has no machines`, {
+      reason: "unsupported",
       hint: `Write ${name} only as dns.provider in the cluster file.`,
     });
   };

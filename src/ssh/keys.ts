@@ -1,6 +1,6 @@
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import path from "node:path";
-import { BeltError } from "../util/errors.ts";
+import { BeltError, isBeltError } from "../util/errors.ts";
 import { kindOf } from "../util/fs/file-contents.ts";
 import { readTextIfThere } from "../util/fs/files.ts";
 import { Secret } from "../util/secret.ts";
@@ -60,22 +60,31 @@ function fieldsIn(bytes: Buffer, numberAt?: number): readonly Buffer[] {
  * Reads the operators' own public keys. Each source is either a key itself (`ssh-ed25519 AAAA… me`) or the path of a file with
  * one or more keys; `~` is the home folder, other relative paths start at `folder`. Duplicates are dropped, order is kept.
  *
- * @throws BeltError `usage.invalid`, naming the source, if it is missing, a private key, or not a key.
+ * @throws BeltError `usage.invalid`, naming each source that is missing, a private key, or not a key.
  */
 export async function readPublicKeys(
   sources: readonly string[],
   folders: { readonly homeFolder: string; readonly folder: string },
 ): Promise<readonly string[]> {
   const keys = new Map<string, string>();
-  for (const source of sources) {
+  const faults: BeltError[] = [];
+  const read = async (source: string): Promise<void> => {
     for (const line of isKeyItself(source) ? [source.trim()] : await linesOf(source, folders)) {
       const key = parsePublicKey(line);
       if (!key) throw noKey(source);
       const plain = publicKeyLine(key);
       if (!keys.has(plain)) keys.set(plain, key.comment === "" ? plain : `${plain} ${key.comment}`);
     }
-  }
-  return [...keys.values()];
+  };
+  for (const source of sources)
+    await read(source).catch((error: unknown) => {
+      if (!isBeltError(error, "usage.invalid")) throw error;
+      faults.push(error);
+    });
+  const [cause] = faults;
+  if (!cause) return [...keys.values()];
+  const hint = [...new Set(faults.flatMap((one) => one.hint ?? []))].join("\n");
+  throw new BeltError(cause.code, faults.map(({ message }) => message).join("\n"), { hint, cause });
 }
 
 /** Whether an entry of `ssh.authorizedKeys` is a key, not the path of a file. */
@@ -93,10 +102,12 @@ async function linesOf(
   const text = (await kindOf(file)) === undefined ? undefined : await readTextIfThere(file, undefined, decodeText); // a device may never end
   if (text === undefined)
     throw new BeltError("usage.invalid", `there is no public key file ${source}`, {
+      reason: "missing-file",
       hint: "Create a key with ssh-keygen -t ed25519, or use the path of your existing key",
     });
   if (text.includes("PRIVATE KEY-----"))
     throw new BeltError("usage.invalid", `${source} is a private key, which must not leave this host`, {
+      reason: "bad-file",
       hint: `Use the public key instead: ${source}.pub`,
     });
   const lines = text.split("\n").filter((line) => line.trim() !== "" && !line.trimStart().startsWith("#"));
@@ -107,6 +118,7 @@ async function linesOf(
 function noKey(source: string): BeltError {
   const shown = source.length > 60 ? `${source.slice(0, 60)}…` : source;
   return new BeltError("usage.invalid", `${shown} contains no valid OpenSSH public key`, {
+    reason: "bad-file",
     hint: "A public key is one line such as: ssh-ed25519 AAAAC3… you@host",
   });
 }

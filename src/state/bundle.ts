@@ -118,6 +118,7 @@ export function parseBundle(text: string): Bundle {
   const [issue] = parsed.error.issues;
   const what = issue === undefined ? "" : `${issue.path.join(".")}: ${issue.message}`.replace(/^: /, "").slice(0, 200);
   throw new BeltError("usage.invalid", `the file is not an exported cluster: ${what}`, {
+    reason: "bad-file",
     hint: "Create one: belt export FILE",
   });
 }

@@ -68,12 +68,11 @@ export async function unseal(sealed: string, passphrase: Secret): Promise<string
     throw new BeltError(
       "usage.invalid",
       "the file is not an exported cluster: it does not begin with an age encryption header",
-      {
-        hint: "Create one: belt export FILE",
-      },
+      { reason: "bad-file", hint: "Create one: belt export FILE" },
     );
   if (passphrase.reveal() === "")
     throw new BeltError("usage.invalid", "cannot decrypt the file: the passphrase is empty", {
+      reason: "credentials",
       hint: "In a pipeline, check that the secret behind BELT_PASSPHRASE exists, and that this branch may read it.",
     });
   const { armor, Decrypter } = await import("age-encryption");
@@ -86,6 +85,7 @@ export async function unseal(sealed: string, passphrase: Secret): Promise<string
     return await decrypter.decrypt(file, "text");
   } catch (cause) {
     throw new BeltError("usage.invalid", "cannot decrypt the file: the passphrase is wrong, or the file is damaged", {
+      reason: "credentials",
       hint: "Try the passphrase again, or export the cluster again.",
       cause,
     });
@@ -98,7 +98,7 @@ export async function openWith(key: Secret | { readonly identity: Secret }, seal
     return await openFor(key.identity, sealed).catch((cause: unknown) => {
       const message = "cannot decrypt the backup: it was not encrypted for this identity, or it is damaged";
       const hint = "Use the identity file of one of its recipients, or its passphrase.";
-      throw new BeltError("usage.invalid", message, { hint, cause });
+      throw new BeltError("usage.invalid", message, { reason: "credentials", hint, cause });
     });
   requirePassphraseOpens(sealed);
   return await unseal(sealed, key);
@@ -111,8 +111,6 @@ export function requirePassphraseOpens(sealed: string): void {
   throw new BeltError(
     "usage.invalid",
     "cannot decrypt the file with a passphrase: it is encrypted for age recipients",
-    {
-      hint: "Add --identity FILE, with the identity file of one of them.",
-    },
+    { reason: "credentials", hint: "Add --identity FILE, with the identity file of one of them." },
   );
 }

@@ -1,4 +1,4 @@
-import type { ErrorCode } from "./errors.ts";
+import type { ErrorCode, ErrorReason } from "./errors.ts";
 
 /** What an error code means, and what to do about it. */
 export interface CodeExplanation {
@@ -7,10 +7,26 @@ export interface CodeExplanation {
   readonly fix: string;
 }
 
+/** What each reason of `usage.invalid` means. */
+export const errorReasons: Readonly<Record<ErrorReason, string>> = {
+  argument: "An argument or an option is missing or malformed, or does not go with another.",
+  ambiguous: "The command could mean several things, and belt does not guess.",
+  "not-found": "No stack, service, volume, backup, image or other object has this name.",
+  exists: "What the command would create exists already.",
+  "missing-file": "A file or a folder is missing, or cannot be read.",
+  "bad-file": "belt cannot use the content of a file, such as a Compose file, a key or a backup.",
+  "missing-program": "This host or a machine lacks a program, such as rsync.",
+  setting: "An environment variable or a key of the cluster file is missing, or does not suit the command.",
+  credentials: "A passphrase, a key or other credentials are missing or wrong.",
+  unsupported: "belt, the provider or Docker cannot do this.",
+  "not-applicable": "There is nothing to act on, such as no rollout to undo.",
+  conflict: "The request contradicts what exists, or something has changed meanwhile.",
+};
+
 /** Apart from errors.ts, which every command loads. */
 const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> = {
   "usage.invalid": {
-    meaning: "An argument, an option, or a file named on the command line is invalid.",
+    meaning: "The command cannot run as it was given. With `--json`, `reason` says what kind of mistake it is.",
     fix: "Correct what the message names; `belt COMMAND --help` has examples.",
   },
   "usage.confirmation-needed": {

@@ -95,12 +95,29 @@ export type ErrorCode =
   | "timeout"
   | "internal";
 
+/** What kind of mistake a `usage.invalid` is. Later versions may add reasons. */
+export type ErrorReason =
+  | "argument"
+  | "ambiguous"
+  | "not-found"
+  | "exists"
+  | "missing-file"
+  | "bad-file"
+  | "missing-program"
+  | "setting"
+  | "credentials"
+  | "unsupported"
+  | "not-applicable"
+  | "conflict";
+
 /** What an error may carry besides its code and its message. */
 export interface ErrorDetails {
   /** What to type or change next, as one sentence or one command. */
   readonly hint?: string;
   /** Whether the same operation may succeed later without any changes. */
   readonly retryable?: boolean;
+  /** For `usage.invalid`. Default: that of the cause, or else `argument`. */
+  readonly reason?: ErrorReason | undefined;
   readonly cause?: unknown;
 }
 
@@ -111,6 +128,8 @@ const brand: unique symbol = Symbol.for("beltkit.BeltError");
 export class BeltError extends Error {
   override readonly name = "BeltError";
   readonly code: ErrorCode;
+  /** Set if the code is `usage.invalid`. */
+  readonly reason?: ErrorReason;
   readonly hint: string | undefined;
   readonly retryable: boolean;
 
@@ -128,6 +147,8 @@ export class BeltError extends Error {
   constructor(code: ErrorCode, message: string, details: ErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
     this.code = code;
+    const inherited = isBeltError(details.cause) ? details.cause.reason : undefined;
+    if (code === "usage.invalid") this.reason = details.reason ?? inherited ?? "argument";
     this.hint = details.hint;
     this.retryable = details.retryable ?? false;
   }

@@ -55,6 +55,6 @@ export type FindingCode =
   | `stack.${"network-full" | "network-unused" | "content-differs" | "content-unknown" | "content-not-shared"}`
   | `stack.${"volume-missing" | "port-closed" | "update-paused" | "update-gap" | "backup-label"}`
   | "sudo.refused"
-  | "file.reverts"
+  | `file.${"reverts" | "no-effect"}`
   | `swarm.${"external-ca" | "small-ingress"}`
   | `watcher.${"paused" | "silent" | "stalled" | "file-not-applied" | "other-file" | "no-reservations"}`;

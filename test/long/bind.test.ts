@@ -93,6 +93,19 @@ describe("RFC 2136 with BIND", () => {
       });
   });
 
+  test("names each record that the key may not change, and changes none in finding out", async () => {
+    await using bind = await startBind("example.test", ["old CNAME elsewhere.invalid."]);
+    const zone = await open(bind);
+    const listed = await zone.list(signal);
+    const allowed = [{ after: address("www") }, { before: listed.find(({ name }) => name === "old") }];
+    const closed = ["closed", "a.closed"].map((name) => ({ after: address(name) }));
+    await expect(zone.change([...allowed, ...closed], signal)).rejects.toThrow(
+      "may not change closed.example.test A, a.closed.example.test A (REFUSED)",
+    );
+    expect(await zone.list(signal)).toEqual(listed);
+    await zone.change(allowed, signal);
+  });
+
   test("reads a transfer of many messages, and refuses one with a message that is damaged, missing or cut off", async () => {
     const hosts = Array.from({ length: 5000 }, (_, index) => `host${index} A 198.51.100.7`);
     await using bind = await startBind("example.test", hosts);

@@ -210,6 +210,15 @@ it("belt ps says why tasks wait or fail, and belt stats what they use", async ()
   await manager.script("docker service rm nowhere crash sick greedy busy");
 });
 
+it("belt logs gives whole lines and characters where the engine has cut them", async () => {
+  await create("wide", `echo one; yes € | head -20000 | tr -d '\\n'; echo; echo end; ${idle}`, "--log-driver=local");
+  const last = async (count) => (await rig.belt("logs", "wide", "--raw", "-n", count)).stdout;
+  await expect.poll(() => last("1"), patiently).toBe("end");
+  expect(await last("2")).toBe(`${"€".repeat(20_000)}\nend`);
+  expect(await last("4")).toMatch(/^one\n€+\nend$/);
+  await manager.script("docker service rm wide");
+});
+
 describe("belt run", () => {
   it("has the service's secrets, variables, mounts and networks, and gives bytes and exit code", async () => {
     const script = "cat /run/secrets/key; echo $COLOR $X >/data/ran; nslookup db >/dev/null; ping -c1 db >&2; exit 9";

@@ -15,7 +15,7 @@ export interface Bind extends AsyncDisposable {
   readonly zone: string;
   /** For TCP and UDP, at 127.0.0.1. */
   readonly port: number;
-  /** `dns.options` of a cluster file. The key `reader` has the same secret, and may do nothing. */
+  /** `dns.options` of a cluster file. The key `reader` has the same secret, and may do nothing. `belt` may not write `closed` and below. */
   readonly options: { readonly server: string; readonly port: number; readonly keyName: string };
   /** What belt needs in its environment. */
   readonly env: { readonly BELT_TSIG_SECRET: string };
@@ -44,7 +44,10 @@ export async function startBind(
   const policy = (dns.policy ?? "")
     .replace(/file ".*"/, 'file "zone"')
     .replace("example.com", zone)
-    .replace("update-policy {", "update-policy { grant stranger zonesub ANY;");
+    .replace(
+      "update-policy {",
+      "update-policy { grant stranger zonesub ANY; deny belt subdomain closed.example.test ANY;",
+    );
   const start = ["$TTL 300", "@ SOA ns.invalid. admin.invalid. 1 3600 600 86400 5", "@ NS ns.invalid."];
   await writeFile(file("zone"), [...start, ...lines, ""].join("\n"));
   await writeFile(file("child"), [...start, ""].join("\n"));

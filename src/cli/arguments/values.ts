@@ -112,7 +112,7 @@ export async function readNamedFile(
 ): Promise<string> {
   const text = await io.host.readText(file, decode);
   if (text !== undefined) return text;
-  throw new BeltError("usage.invalid", `there is no file ${file}`, { hint });
+  throw new BeltError("usage.invalid", `there is no file ${file}`, { reason: "missing-file", hint });
 }
 
 /** Whether the argument of a command with the usage `[rotate]` is there. @throws BeltError `usage.invalid` for another one. */

@@ -97,8 +97,6 @@ function refuseClosed(cluster: Cluster): void {
   throw new BeltError(
     "usage.invalid",
     `engine.api is ${api} in cluster ${cluster.name}: its engines do not listen on port ${engineTlsPort}`,
-    {
-      hint: "Use belt docker, which works without it, or set engine.api: members.",
-    },
+    { reason: "setting", hint: "Use belt docker, which works without it, or set engine.api: members." },
   );
 }

@@ -41,10 +41,15 @@ export function renderError(error: unknown, style: ErrorStyle, message = message
 }
 
 /** An error as part of a JSON document. */
-export function errorJson(error: unknown): { readonly code: string; readonly message: string; readonly hint?: string } {
+export function errorJson(error: unknown): {
+  readonly code: string;
+  readonly reason?: string;
+  readonly message: string;
+  readonly hint?: string;
+} {
   if (!(error instanceof BeltError)) return { code: "internal", message: messageOf(error) };
-  const { code, message, hint } = error;
-  return hint === undefined ? { code, message } : { code, message, hint };
+  const { code, reason, message, hint } = error;
+  return { code, ...(reason && { reason }), message, ...(hint !== undefined && { hint }) };
 }
 
 function hintOf(error: unknown, debug: boolean): string | undefined {

@@ -38,12 +38,17 @@ export function planText(
       : line === undefined && findings.every(({ rung }) => rung === undefined)
         ? `No changes${matches}.\n`
         : "No changes are planned, but not all machines work.\n";
+  // A refusal of several lines fits no row.
+  const long = blockers.filter(({ message }) => message.includes("\n"));
+  const rows = findings.filter(
+    (one) => !isRefusal(one) || !long.some(({ message }) => one.what.startsWith(message.replace(/\n.*/s, ""))),
+  );
   const parts = [
     line === undefined ? undefined : `${withBriefNames(line)}\n`,
     changes.length === 0 ? nothing : changesText(changes, width),
     isRefused ? "belt up will not run until this is fixed:\n" : undefined,
-    findings.length === 0 ? undefined : findingsText(findings, width),
-    ...blockers.filter((blocker) => !isShown(blocker, findings)).map((blocker) => `${blockerText(blocker)}\n`),
+    rows.length === 0 ? undefined : findingsText(rows, width),
+    ...blockers.filter((blocker) => !isShown(blocker, rows)).map((blocker) => `${blockerText(blocker)}\n`),
     engine && getEngines(changes) ? engineText(engine) : undefined,
     images.length === 0 ? undefined : images.map(imageText).join(""),
     prices.length === 0 ? undefined : prices.map(priceText).join(""),

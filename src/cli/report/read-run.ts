@@ -46,6 +46,7 @@ export function readRun(file: string, content: string): Run {
   const run = readTrace(parseJson(content)) ?? readLog(content);
   if (run) return run;
   throw new BeltError("usage.invalid", `${file} is neither a log nor a trace of belt`, {
+    reason: "bad-file",
     hint: "Logs are in .belt/NAME/log/; traces are written with --trace.",
   });
 }

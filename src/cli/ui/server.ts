@@ -46,6 +46,7 @@ export async function servePage(site: Site, port: number): Promise<Served> {
   } catch (cause) {
     const why = (cause as NodeJS.ErrnoException).code === "EADDRINUSE" ? "another program uses it" : messageOf(cause);
     throw new BeltError("usage.invalid", `cannot listen on port ${port}: ${why}`, {
+      reason: "conflict",
       hint: "Name another port with --port, or leave the option out to get a free one.",
       cause,
     });

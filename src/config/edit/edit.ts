@@ -98,5 +98,8 @@ function unknownKey(schema: JsonSchema, provider: string, keys: readonly string[
     ? "credentials do not belong in the cluster file: set them in the environment, such as DIGITALOCEAN_ACCESS_TOKEN"
     : "`belt explain` lists the keys";
   const hint = near === undefined ? other : `did you mean ${[...parent, near].join(".")}?`;
-  return new BeltError("usage.invalid", `the cluster file has no key "${keys.join(".")}"`, { hint });
+  return new BeltError("usage.invalid", `the cluster file has no key "${keys.join(".")}"`, {
+    reason: "not-found",
+    hint,
+  });
 }

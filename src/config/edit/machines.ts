@@ -264,8 +264,6 @@ function refuseIndirect(text: string, path: readonly string[]): void {
   throw new BeltError(
     "usage.invalid",
     `belt cannot edit the cluster file: ${path.join(".")} is ${isAlias ? "an alias" : `set from a variable (${source})`}`,
-    {
-      hint: "Edit the cluster file by hand, or use --no-file.",
-    },
+    { reason: "unsupported", hint: "Edit the cluster file by hand, or use --no-file." },
   );
 }

@@ -13,11 +13,25 @@ export function parseTree<T extends z.ZodType>(schema: T, tree: Tree | undefined
   if (first.success) return first;
   const asText = new Set(
     first.error.issues.flatMap((issue) => {
-      const path = issue.path.map((step) => (typeof step === "number" ? step : String(step)));
+      const path = pathOf(issue);
       return isTypeIssue(issue) && isSoft(lookUp(tree, path)) ? [formatPath(path)] : [];
     }),
   );
-  return asText.size === 0 ? first : schema.safeParse(toPlain(tree, asText));
+  const second = asText.size === 0 ? first : schema.safeParse(toPlain(tree, asText));
+  if (second.success) return second;
+  // Quotes are good advice only for a value that is valid in them.
+  const { issues } = second.error;
+  const bare = issues.filter((one) => one.code === "invalid_type" && one.expected === "string");
+  if (bare.length === 0) return second;
+  const keyOf = (issue: Issue): string => formatPath(pathOf(issue));
+  const quoted = schema.safeParse(toPlain(tree, new Set([...asText, ...bare.map(keyOf)]))).error?.issues ?? [];
+  const byKey = Map.groupBy(quoted, keyOf);
+  for (const issue of bare) issues[issues.indexOf(issue)] = byKey.get(keyOf(issue))?.[0] ?? issue;
+  return second;
+}
+
+function pathOf({ path }: Issue): Path {
+  return path.map((step) => (typeof step === "number" ? step : String(step)));
 }
 
 function isTypeIssue(issue: z.core.$ZodIssue): boolean {
@@ -30,7 +44,8 @@ function isSoft(tree: Tree | undefined): boolean {
 
 function toPlain(tree: Tree | undefined, asText: ReadonlySet<string>, path: Path = []): unknown {
   if (tree === undefined) return undefined;
-  if (tree.kind === "scalar") return tree.soft && asText.has(formatPath(path)) ? tree.text : tree.value;
+  if (tree.kind === "scalar")
+    return (tree.soft || tree.value !== null) && asText.has(formatPath(path)) ? tree.text : tree.value;
   if (tree.kind === "list") return tree.items.map((item, index) => toPlain(item, asText, [...path, index]));
   return Object.fromEntries(
     [...tree.entries].map(([key, entry]) => [key, toPlain(entry.node, asText, [...path, key])]),
@@ -54,7 +69,7 @@ export function describeIssues(issues: readonly Issue[], context: IssueContext):
 }
 
 function describeIssue(issue: Issue, context: IssueContext): readonly SpecProblem[] {
-  const path = [...context.base, ...issue.path.map((step) => (typeof step === "number" ? step : String(step)))];
+  const path = [...context.base, ...pathOf(issue)];
   const meant = issue.code === "invalid_union" ? issue.errors.find(isOfItsKind) : undefined;
   if (meant) return meant.flatMap((one) => describeIssue({ ...one, path: [...issue.path, ...one.path] }, context));
   if (issue.code === "unrecognized_keys") return issue.keys.flatMap((key) => describeUnknownKey(key, path, context));

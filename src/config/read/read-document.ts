@@ -69,7 +69,11 @@ function readNew(file: string, text: string): ReadDocument {
     const exhausted = document.errors.filter(({ code }) => code === "RESOURCE_EXHAUSTION").map(({ pos }) => pos[0]);
     if (exhausted.length > 0) return refusal(places(Math.min(...exhausted)), tooDeep);
     const faults = [...worthReporting(document.errors), ...document.warnings];
-    const problems = faults.map((fault) => problemAt(places(fault.pos[0]), [], guarded.restore(describeSyntax(fault))));
+    const ofLines = Map.groupBy(faults, ({ pos }) => lines.linePos(pos[0]).line);
+    const problems = [...ofLines.values()].flatMap((some) => {
+      const each = some.map((fault) => problemAt(places(fault.pos[0]), [], guarded.restore(describeSyntax(fault))));
+      return (each[0] && unquotedName(each[0])) ?? each;
+    });
     if (faults.length > 0) return { tree: undefined, problems };
     const walked = walkDocument({ document, text, places, restore: guarded.restore, problems: [], nodes: 0 }, top);
     return { tree: walked.tree, problems: [...problems, ...walked.problems] };
@@ -91,6 +95,13 @@ function worthReporting(errors: readonly YAMLParseError[]): readonly YAMLParseEr
 
 function refusal(place: Place, message: string): ReadDocument {
   return { tree: undefined, problems: [problemAt(place, [], message)] };
+}
+
+/** Names of DNS that YAML takes for its own syntax. They explain all errors of their line. */
+function unquotedName(place: Place): SpecProblem | undefined {
+  const found = /(?<=^\s*|[{[,:-]\s+|[{[])(?:@|\*(?:\.[\w.-]+)?)(?=[:,\]}\s]|$)/.exec(place.lineText.slice(0, 1000));
+  if (!found) return undefined;
+  return problemAt({ ...place, column: found.index + 1 }, [], `YAML needs quotes around this name: "${found[0]}"`);
 }
 
 function describeSyntax(fault: YAMLError): string {
@@ -193,7 +204,11 @@ interface KeyAndValue {
 
 function readAlias(walk: Walk, alias: Alias, path: Path): Tree {
   const target = alias.resolve(walk.document);
-  return target === undefined ? emptyScalar(walk.places(startOf(alias))) : readNode(walk, target, path);
+  if (target !== undefined) return readNode(walk, target, path);
+  const place = walk.places(startOf(alias));
+  const unquoted = unquotedName(place);
+  if (unquoted) walk.problems.push(unquoted);
+  return emptyScalar(place);
 }
 
 function readEntry(walk: Walk, pair: KeyAndValue, path: Path): readonly [string, Entry] | undefined {

@@ -30,7 +30,7 @@ const ssh = z.strictObject({
   user: userName
     .optional()
     .describe(
-      "The user that belt logs in as over SSH. Any user but root needs sudo without a password. Default: the default user of the machine's image.",
+      "The user that belt logs in as on existing hosts; other machines have their provider's user. Any user but root needs sudo without a password. Default: the user in your own SSH configuration.",
     ),
   authorizedKeys: z
     .array(z.string().min(1))

@@ -36,6 +36,7 @@ export async function openImages(name: string, deps: Dependencies): Promise<Imag
   const { images } = open.provider;
   if (!images)
     throw new BeltError("usage.invalid", `the provider ${name} does not build images`, {
+      reason: "unsupported",
       hint: "Name a provider that does, for example: belt image ls --provider local",
     });
   return {

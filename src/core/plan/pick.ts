@@ -29,6 +29,7 @@ export function pickViews(names: readonly MachineName[], views: readonly Machine
 export function nodeOf({ name, node }: PresentView): NonNullable<PresentView["node"]> {
   if (node) return node;
   throw new BeltError("usage.invalid", `${name} is not a node of the swarm`, {
+    reason: "not-applicable",
     hint: "List the nodes: belt swarm status",
   });
 }

@@ -1,6 +1,6 @@
 import type { Role } from "../../config/types.ts";
 import type { ResourceChange, ResourceKind, ResourceRisk } from "../../providers/resources/resource.ts";
-import type { BeltError, ErrorCode } from "../../util/errors.ts";
+import type { BeltError, ErrorCode, ErrorReason } from "../../util/errors.ts";
 import type { FindingReport } from "../../util/finding.ts";
 
 /** Something that a plan or a check has found. */
@@ -97,13 +97,14 @@ export interface ChangeSelector {
 /** A refusal that `up` would make before it changes anything: the error that it would throw. */
 export interface Blocker {
   readonly code: ErrorCode;
+  readonly reason?: ErrorReason;
   readonly message: string;
   readonly hint?: string;
 }
 
 /** The public form of a refusal that has not happened yet. */
-export function blockerOf({ code, message, hint }: BeltError): Blocker {
-  return { code, message, ...(hint !== undefined && { hint }) };
+export function blockerOf({ code, reason, message, hint }: BeltError): Blocker {
+  return { code, ...(reason && { reason }), message, ...(hint !== undefined && { hint }) };
 }
 
 /** A change that removes something, for good or temporarily, and the ID of its machine; for `demote`, of its node; for `configure`, of a resource. */

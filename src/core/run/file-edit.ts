@@ -108,6 +108,7 @@ function overridden(sets: readonly string[]): BeltError {
     "usage.invalid",
     `the change would have no effect: the cluster was brought up with --set ${sets.join(" --set ")}`,
     {
+      reason: "conflict",
       hint: `Remove that value first: belt up --unset ${quoteArgument(first.split("=", 1)[0] ?? first)}`,
     },
   );
@@ -124,6 +125,7 @@ export async function writeEdited(context: Pick<ClusterContext, "deps">, { chang
   if (before === after) return;
   if (((await specs.read(file)) ?? "") !== before)
     throw new BeltError("usage.invalid", `${file} was changed by something else while this command was running`, {
+      reason: "conflict",
       hint: "Run the same command again.",
     });
   await specs.write(file, after);

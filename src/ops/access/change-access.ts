@@ -176,6 +176,7 @@ function plain(line: string): string {
   const key = parsePublicKey(line);
   if (key) return publicKeyLine(key);
   throw new BeltError("usage.invalid", "this is not a valid OpenSSH public key", {
+    reason: "bad-file",
     hint: "A public key is one line such as: ssh-ed25519 AAAAC3… you@host",
   });
 }
@@ -191,6 +192,7 @@ function nobody({ spec }: Pick<ClusterContext, "spec">, name: string, { operator
   const others = operators.filter(({ ended }) => !ended).map((one) => one.name);
   const doubt = unread ? `, as far as belt can tell: ${unread}` : "";
   return new BeltError("usage.invalid", `no operator named ${name} has access to ${spec.name}${doubt}`, {
+    reason: "not-found",
     hint: others.length > 0 ? `Operators: ${others.join(", ")}` : "Give access: belt access add NAME",
   });
 }

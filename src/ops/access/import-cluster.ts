@@ -151,19 +151,22 @@ async function refuseKnown(
   const own = await openJournal(journalFile(here.journal), clock).catch(() => undefined);
   const isReplaced = own !== undefined && own.state.clusterId !== id && (await isFalseStart(here, own.state));
   if (names.includes(name) && !isReplaced)
-    throw new BeltError("usage.invalid", `cluster ${name} already exists in ${home.path}`, { hint });
+    throw new BeltError("usage.invalid", `cluster ${name} already exists in ${home.path}`, { reason: "exists", hint });
   const { path: folder, ownFile, journal, keys } = here;
   // `down` leaves the cluster file, which is the same if the same backup was restored under this name before.
   const isEnded = (await ownerOf(journal)) === undefined && (await ownerOf(keys)) === undefined;
   if (!isReplaced && (await ownerOf(folder)) !== undefined && !(isEnded && (await readTextIfThere(ownFile)) === text))
-    throw new BeltError("usage.invalid", `${folder} already exists, left by a cluster that was removed`, { hint });
+    throw new BeltError("usage.invalid", `${folder} already exists, left by a cluster that was removed`, {
+      reason: "exists",
+      hint,
+    });
   for (const other of names) {
     const journal = await openJournal(journalFile(clusterFolder(home, other).journal), clock).catch(() => undefined);
     if (journal?.state.clusterId === id)
       throw new BeltError(
         "usage.invalid",
         `the machines of ${name} already belong to cluster ${other} in ${home.path}`,
-        { hint },
+        { reason: "exists", hint },
       );
   }
 }
@@ -240,14 +243,13 @@ async function ownKeyFor(
     throw new BeltError(
       "usage.invalid",
       "this file grants access to your own SSH key, and does not contain the private key",
-      {
-        hint: "Pass the key's path: belt import FILE --key ~/.ssh/id_ed25519",
-      },
+      { reason: "credentials", hint: "Pass the key's path: belt import FILE --key ~/.ssh/id_ed25519" },
     );
   const file = path.resolve(cwd, identity);
   const beside = parsePublicKey((await readTextIfThere(`${file}.pub`)) ?? "");
   if ((await readPrivateFile(file)) !== undefined && (!beside || beside.blob.equals(publicKey.blob))) return file;
   throw new BeltError("usage.invalid", `access was not given to the key ${identity}`, {
+    reason: "credentials",
     hint: `Use the private key of ${fingerprint(publicKey.blob)}; ssh-keygen -lf FILE shows the fingerprint of a key file.`,
   });
 }

@@ -13,6 +13,7 @@ import { observedManagers } from "../../core/observe/manager-client.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { clusterEngineOf } from "../../core/plan/engine-choice.ts";
 import { findingsOf } from "../../core/plan/findings.ts";
+import { idleKeys } from "../../core/plan/idle-keys.ts";
 import { riskOfChange } from "../../core/plan/manager-risks.ts";
 import { inOrder, missing } from "../../core/plan/plan.ts";
 import { type Blocker, blockerOf, type Change, type Plan } from "../../core/plan/planned.ts";
@@ -107,6 +108,7 @@ export async function planFor(
     ...(await unpriced(context, proposal, signal)),
     ...(await unpublished(context, seen, signal)),
     ...evenManagers(context, seen),
+    ...idleKeys(spec),
     ...access.findings,
     ...revertWarnings([...standing.reverted, ...(older ? [] : standing.lacking)]),
     ...(await unreserved(context, seen, signal)),

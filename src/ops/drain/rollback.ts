@@ -79,6 +79,7 @@ export async function checkRollback(context: LiveCluster, name: string, signal: 
   const previous = first && ownersPrevious(first);
   if (!first || !previous)
     throw new BeltError("usage.invalid", `${name} has no previous spec`, {
+      reason: "not-applicable",
       hint: "The service was never updated, or Docker has already rolled it back, or belt 0.1.0 has moved its tasks since the update. Deploy the spec that you want.",
     });
   if (!haltOf(first.spec)?.lacks) refuseHalted(first.spec);

@@ -46,6 +46,7 @@ export function serviceNamed(services: readonly SwarmService[], name: string): S
   const names = services.map((one) => one.name);
   const near = nearestName(name, names);
   throw new BeltError("usage.invalid", `the swarm has no service ${name}`, {
+    reason: "not-found",
     hint: near === undefined ? "List the services: belt docker service ls" : `Did you mean ${near}?`,
   });
 }

@@ -165,6 +165,7 @@ async function fromEngine(calls: EngineCalls, staging: Staging, name: string, si
         outgoingAs(name, one, (present) => one.content(present).catch(asLocalFault)),
       );
   throw new BeltError("usage.invalid", `the local engine has no image ${name}`, {
+    reason: "not-found",
     hint: tarHint(name) ?? "Build or pull it first; docker image ls lists the images.",
   });
 }
@@ -201,6 +202,7 @@ async function* chunksOf(input: string | Readable, signal: AbortSignal): AsyncGe
     if (typeof input !== "string") throw cause;
     if (!isMissing(cause)) throw diskFault("read", input, cause);
     throw new BeltError("usage.invalid", `there is no file ${input}`, {
+      reason: "missing-file",
       hint: "Create an image archive with: docker save -o FILE IMAGE",
       cause,
     });
@@ -220,6 +222,7 @@ function chosenFrom(
     return images.map((image) => [only, image]);
   if (named.length === 0 || (names.length === 0 && images.some((image) => image.names.length === 0)))
     throw new BeltError("usage.invalid", `${title} has an image without a name`, {
+      reason: "bad-file",
       hint: "Run docker save with image names, not IDs. If the archive has only one image, name it when you push: belt push NAME --input FILE",
     });
   if (names.length === 0) return named;
@@ -227,7 +230,10 @@ function chosenFrom(
     const found = named.filter(([own]) => own === nameOf(name).tagged);
     if (found.length > 0) return found;
     const has = [...new Set(named.map(([own]) => own))].slice(0, 10).join(", ");
-    throw new BeltError("usage.invalid", `${title} has no image ${name}`, { hint: `The archive contains ${has}.` });
+    throw new BeltError("usage.invalid", `${title} has no image ${name}`, {
+      reason: "not-found",
+      hint: `The archive contains ${has}.`,
+    });
   });
 }
 

@@ -144,6 +144,7 @@ class Archive {
 
   fault(why: string, cause?: unknown): BeltError {
     return new BeltError("usage.invalid", visibleLine(`cannot read ${this.#source.title}: ${why}`), {
+      reason: "bad-file",
       hint: "Recreate the archive with: docker save -o FILE IMAGE. If the file came from docker export, run docker import on it first.",
       cause,
     });

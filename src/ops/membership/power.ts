@@ -269,5 +269,8 @@ function powerless({ name, provider }: PresentView["machine"], action: PowerActi
     stop: `Log in and switch it off: belt ssh ${name} --sudo -- systemctl poweroff`,
     restart: `To restart only its engine: belt restart --engine ${name}. To reboot it: belt ssh ${name} --sudo -- systemctl reboot`,
   }[action];
-  return new BeltError("usage.invalid", `the provider ${provider} cannot ${action} machines`, { hint });
+  return new BeltError("usage.invalid", `the provider ${provider} cannot ${action} machines`, {
+    reason: "unsupported",
+    hint,
+  });
 }

@@ -42,7 +42,10 @@ export const authority: KeyRotation = async (planning, signal) => {
   if (!change) {
     const hint = "To replace the CA: belt rotate ca";
     return {
-      skipped: new BeltError("usage.invalid", "the engines trust only one CA, so there is nothing to finish", { hint }),
+      skipped: new BeltError("usage.invalid", "the engines trust only one CA, so there is nothing to finish", {
+        reason: "not-applicable",
+        hint,
+      }),
     };
   }
   if (change !== "replace") await requireOldKey(context, change === "add" ? pem : undefined);

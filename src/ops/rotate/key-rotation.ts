@@ -98,5 +98,7 @@ export function withoutSwarm({ context, observed }: Planning): { readonly skippe
   if (observed.nodes) return undefined;
   if (observed.swarmKnown) throw noManager(observed.swarmError ?? "");
   const hint = "To create one: belt up";
-  return { skipped: new BeltError("usage.invalid", `${context.spec.name} has no swarm`, { hint }) };
+  return {
+    skipped: new BeltError("usage.invalid", `${context.spec.name} has no swarm`, { reason: "not-applicable", hint }),
+  };
 }

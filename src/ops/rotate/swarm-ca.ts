@@ -29,7 +29,7 @@ export const swarmCa: KeyRotation = async (planning, signal) => {
     const message = `the swarm's root key is at the external CA ${external}, where belt cannot replace it`;
     const hint =
       "To let the swarm sign for itself again: belt rotate swarm-ca --internal-ca. From there, it can move to another external CA.";
-    return { skipped: new BeltError("usage.invalid", message, { hint }) };
+    return { skipped: new BeltError("usage.invalid", message, { reason: "unsupported", hint }) };
   }
   const down = nodes.filter(({ status, manager }) => status !== "ready" || manager?.reachability === "unreachable");
   // A run that was interrupted has begun already, and then names the nodes that it waits for.

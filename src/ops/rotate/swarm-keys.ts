@@ -57,6 +57,7 @@ export const unlockKey: KeyRotation = async (planning) => {
 /** The error for a swarm without an unlock key. */
 export function noAutolock(cluster: string): BeltError {
   return new BeltError("usage.invalid", `the swarm of ${cluster} has no autolock, and no unlock key`, {
+    reason: "setting",
     hint: "Set swarm.autolock to true in the cluster file, then run belt up.",
   });
 }

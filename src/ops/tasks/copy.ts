@@ -53,6 +53,7 @@ export async function copyFromTask(
   if (!source) throw noSuchPath(`${task.name} has no ${wanted}`);
   if (source.path === "/")
     throw new BeltError("usage.invalid", "the root folder / cannot be copied", {
+      reason: "unsupported",
       hint: "Name a file or folder below it.",
     });
   const local = path.resolve(context.deps.cwd, to);
@@ -137,6 +138,7 @@ async function hiddenPaths(
     "usage.invalid",
     `the engine cannot copy ${refused}: it is in a secret, a config or an in-memory mount, which docker cp cannot access`,
     {
+      reason: "unsupported",
       hint: `Use a command in the task, such as: ${quoteCommand(["belt", "exec", task.name, "--", "cat", refused])}`,
     },
   );
@@ -200,6 +202,7 @@ async function statIn(
 
 function noSuchPath(message: string): BeltError {
   return new BeltError("usage.invalid", message, {
+    reason: "missing-file",
     hint: "Check the path. Paths in a task are relative to the container's root, not its working directory.",
   });
 }

@@ -22,14 +22,26 @@ const shortestCut = 4096;
 
 const longestError = 300;
 
+/** How many parts of lines {@link LogParser.lastLines} holds at most: 64 MiB. */
+export const mostParts = 4096;
+
+/** Decodes lines, and mends each character that the engine has cut in two with a time. */
+function decode(bytes: Buffer): string {
+  const text = bytes.toString();
+  if (!text.includes("\uFFFD")) return text;
+  const cut = /(?<=[\x80-\xff])(\d{4}-\d\d-\d\dT[\d:.Z+-]{19,24} )([\x80-\xbf]{1,3})/g;
+  return Buffer.from(bytes.toString("latin1").replace(cut, "$2$1"), "latin1").toString();
+}
+
 /** Reads the reply to `GET /containers/{id}/logs?timestamps=1`. */
 export class LogParser {
   /** The error with which the engine has ended its reply; empty if there is none. */
   error = "";
   readonly #task: Pick<NamedTask, "id" | "name" | "nodeName" | "hasTerminal">;
   readonly #frames = new FrameSplitter();
-  readonly #lines = { stdout: new LineSplitter(), stderr: new LineSplitter() };
+  readonly #lines = { stdout: new LineSplitter(decode), stderr: new LineSplitter(decode) };
   #stamp = "";
+  #parts = 0;
   #time = "1970-01-01T00:00:00.000000000Z";
 
   constructor(task: Pick<NamedTask, "id" | "name" | "nodeName" | "hasTerminal">) {
@@ -55,6 +67,20 @@ export class LogParser {
     );
   }
 
+  /**
+   * The last whole lines of a log. The engine's `tail` counts the parts of long lines, so `read` is asked for one part more, and again
+   * if that was too few.
+   */
+  async lastLines(count: number, read: (parts: number) => AsyncIterable<Buffer>): Promise<readonly LogLine[]> {
+    for (let parts = count + 1; ; parts = Math.min(8 * parts, mostParts)) {
+      this.#parts = 0;
+      const lines: LogLine[] = [];
+      for await (const chunk of read(parts)) lines.push(...this.push(chunk));
+      lines.push(...this.flush());
+      if (lines.length > count || this.#parts < parts || parts >= mostParts) return lines.slice(-count);
+    }
+  }
+
   #read(stream: Frame["stream"], line: string): LogLine {
     const [stamp = "", seconds, decimals, zone] = stamped.exec(line) ?? [];
     if (stamp !== "") {
@@ -63,6 +89,7 @@ export class LogParser {
     }
     const rest = line.slice(stamp.length);
     const whole = rest.length < shortestCut ? rest : rest.replaceAll(this.#stamp, "");
+    this.#parts += 1 + ((rest.length - whole.length) / this.#stamp.length || 0);
     const { id, name, nodeName, hasTerminal } = this.#task;
     const text = hasTerminal ? whole.replace(/\r$/, "") : whole;
     return { time: this.#time, taskId: id, task: name, node: nodeName, stream, text };

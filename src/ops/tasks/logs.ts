@@ -7,7 +7,7 @@ import type { EngineCalls } from "../../swarm/api/calls.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { IdleDeadline } from "../../util/async/idle-deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
-import { justAfter, type LogLine, LogParser } from "./log-lines.ts";
+import { justAfter, type LogLine, LogParser, mostParts } from "./log-lines.ts";
 import { Merge, type MergeSource } from "./merge.ts";
 import { containerPath, hasEnded, machineOfTask, type NamedTask, selectTasks } from "./select.ts";
 import type { NodeFailure } from "./stats.ts";
@@ -215,8 +215,18 @@ class LogReader {
       withDeadline(late, clock, idle.signal, work);
     // An engine does not always say that it has given up in the middle of a log.
     const endTime = follows || cursor.tail === 0 ? "" : await ask((inner) => this.#endTime(place.calls, task, inner));
-    const call = { method: "GET", path: `${containerPath(task)}/logs?${this.#query(cursor, follows)}` } as const;
-    const { body, headers } = await ask((inner) => place.calls.open(call, inner));
+    const open = (tail: number | undefined) => {
+      const path = `${containerPath(task)}/logs?${this.#query({ ...cursor, tail }, follows)}`;
+      return ask((inner) => place.calls.open({ method: "GET", path }, inner));
+    };
+    const last = !follows && !cursor.lastTime && cursor.tail && cursor.tail < mostParts ? cursor.tail : 0;
+    const { body, headers } = await open(last > 0 ? last + 1 : cursor.tail);
+    async function* lastParts(parts: number): AsyncIterable<Buffer> {
+      for await (const chunk of parts === last + 1 ? body : (await open(parts)).body) {
+        idle.restart();
+        yield chunk;
+      }
+    }
     this.answered(task.nodeName);
     // The node's own time, because its clock may differ from ours.
     const present = new Date(Date.parse(headers.date ?? "") || 0).toISOString().slice(0, 19);
@@ -236,7 +246,8 @@ class LogReader {
     };
     (follows ? idle : quiet).pause();
     try {
-      for await (const chunk of body) await pass(parser.push(chunk));
+      if (last > 0) await pass(await parser.lastLines(last, lastParts));
+      else for await (const chunk of body) await pass(parser.push(chunk));
     } catch (cause) {
       idle.signal.throwIfAborted();
       throw new BeltError("engine.unreachable", `the connection to ${task.nodeName} broke`, { cause });

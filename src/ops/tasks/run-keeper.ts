@@ -60,6 +60,7 @@ export async function commandOf(
   const argv = all[0] === "" ? all.slice(1) : all; // an empty entrypoint is none
   if (argv.length > 0) return argv;
   throw new BeltError("usage.invalid", "neither the service nor its image has a command", {
+    reason: "not-applicable",
     hint: "Give a command after --.",
   });
 }

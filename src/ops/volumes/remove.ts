@@ -62,9 +62,7 @@ function unusedOn(seen: Survey, { name, node }: NamedVolume): string {
     throw new BeltError(
       "usage.invalid",
       `${compressNames(holders.map((one) => one.name))} each have a volume ${name}`,
-      {
-        hint: "Compare them with belt volume ls, and name one: --node NODE",
-      },
+      { reason: "ambiguous", hint: "Compare them with belt volume ls, and name one: --node NODE" },
     );
   refuseMoving(seen, [name]);
   // A service without tasks needs one copy, and the user has said which one it does not.

@@ -150,6 +150,7 @@ export function noSuchVolume({ hosts, silent }: Survey, name: string): BeltError
     );
   const where = hosts.length === 1 ? ` on ${hosts[0]?.name}` : "";
   return new BeltError("usage.invalid", `there is no volume ${name}${where}`, {
+    reason: "not-found",
     hint: near === undefined ? "List the volumes: belt volume ls" : `Did you mean ${near}?`,
   });
 }

@@ -196,6 +196,7 @@ export class VolumeHost {
       "usage.invalid",
       `${this.name} lacks ${program}, and ${hasApt ? "engine.install is never" : "has no apt"}`,
       {
+        reason: "missing-program",
         hint: `Install ${program} there${hasApt ? ", or list it in host.packages and run: belt up" : "."}`,
       },
     );

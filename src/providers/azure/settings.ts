@@ -46,6 +46,7 @@ function endpointIn(env: ProviderContext["env"]): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol === "https:" && url.username === "") return text.replace(/\/+$/, "");
   throw new BeltError("usage.invalid", `${endpointVariable} is not an https:// URL`, {
+    reason: "setting",
     hint: `Unset it, or: export ${endpointVariable}=https://management.usgovcloudapi.net`,
   });
 }

@@ -25,6 +25,7 @@ export function safeEndpoint(variable: string, text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url && isPrivateWay(url) && url.username === "" && url.password === "") return text;
   throw new BeltError("usage.invalid", `${variable} is not an https:// URL`, {
+    reason: "setting",
     hint: `Unset it, or: export ${variable}=https://proxy.example.com`,
   });
 }

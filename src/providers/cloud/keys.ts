@@ -21,6 +21,7 @@ export function storedKey(line: string): StoredKey {
   const key = parsePublicKey(line);
   if (!key)
     throw new BeltError("usage.invalid", "an authorized public key is not valid", {
+      reason: "bad-file",
       hint: "Check the files in ssh.authorizedKeys: each line must have a type, the key, and a comment.",
     });
   const digest = createHash("md5").update(key.blob).digest("hex");

@@ -70,6 +70,7 @@ export function buildUserData(content: UserDataParts): string {
   if (publicKey !== hostKey.publicKey) return buildUserData({ ...content, hostKey: { ...hostKey, publicKey } });
   const message = `the user data of the ${limit.machines} is ${bytes} bytes long; ${limit.cloud} accepts at most ${limit.bytes}`;
   throw new BeltError("usage.invalid", message, {
+    reason: "setting",
     hint: `Shorten ${limit.option}, for example by letting a script in it download the rest.`,
   });
 }
@@ -152,6 +153,7 @@ export function refuseSecrets(
   const secret = userData === undefined ? undefined : secretIn(userData, env);
   if (secret === undefined) return;
   throw new BeltError("usage.invalid", `${option} contains ${secret}`, {
+    reason: "setting",
     hint: `Anyone who can reach the metadata service of ${machines} can read their user data. Pass secrets with docker secret create, or with: belt scp FILE NAME:/root/`,
   });
 }

@@ -80,7 +80,10 @@ export function openImages(engine: OuterEngine, base: string): ImageStore {
 }
 
 function unknownImage(name: string): BeltError {
-  return new BeltError("usage.invalid", `there is no image ${name}`, { hint: `Images: ${imageNames.join(", ")}` });
+  return new BeltError("usage.invalid", `there is no image ${name}`, {
+    reason: "not-found",
+    hint: `Images: ${imageNames.join(", ")}`,
+  });
 }
 
 /** Bounds long work, and shows what it has last said. */

@@ -21,6 +21,7 @@ export function rootFolder(env: Readonly<Record<string, string | undefined>>): s
   const { BELT_LOCAL_ROOT: root = defaultRoot } = env;
   if (/^\/[A-Za-z0-9._/+-]+$/.test(root)) return path.normalize(root).replace(/\/$/, "");
   throw new BeltError("usage.invalid", `BELT_LOCAL_ROOT is "${root}", which is not a usable folder`, {
+    reason: "setting",
     hint: "Use an absolute path of letters, digits, dots, hyphens, underscores and plus signs.",
   });
 }

@@ -95,6 +95,7 @@ export function packed({ salt, services, networks }: Content, changes?: readonly
   const data = brotliCompressSync(JSON.stringify({ format: 1, salt, services, networks, changes }), { params });
   if (data.length <= mostBytesOfOne) return data;
   throw new BeltError("usage.invalid", `the stack's services exceed ${mostBytesOfOne / 1024} KiB when compressed`, {
+    reason: "unsupported",
     hint: "Move long values into configs, or split the stack.",
   });
 }

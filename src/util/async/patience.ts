@@ -69,7 +69,10 @@ function durationOf(
     typeof given === "number"
       ? [option, "Give milliseconds, such as 60000."]
       : [given === undefined ? variable : flag, "Write it as 30s or 2m."];
-  throw new BeltError("usage.invalid", `${name}: "${value}" is not a duration of at most ${most}`, { hint });
+  throw new BeltError("usage.invalid", `${name}: "${value}" is not a duration of at most ${most}`, {
+    reason: "setting",
+    hint,
+  });
 }
 
 /** The same clock, on which no limit on an answer is shorter than `answerTimeoutMs`. */

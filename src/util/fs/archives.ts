@@ -45,7 +45,10 @@ export async function unpackArchive(
   const isFolder = (await kindOf(named)) === "folder";
   const parent = isFolder ? named : path.dirname(named);
   if ((await kindOf(parent)) !== "folder")
-    throw new BeltError("usage.invalid", `there is no folder ${parent}`, { hint: "Create it first." });
+    throw new BeltError("usage.invalid", `there is no folder ${parent}`, {
+      reason: "missing-file",
+      hint: "Create it first.",
+    });
   guardWrite(named);
   const staging = await onDisk("write", named, () => mkdtemp(path.join(parent, ".belt-cp-")));
   try {

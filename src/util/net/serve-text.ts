@@ -30,6 +30,7 @@ export async function serveText(address: string, path: string, text: () => strin
     await once(server.listen(port, host), "listening");
   } catch (cause) {
     throw new BeltError("usage.invalid", `cannot listen on ${address}: ${messageOf(cause)}`, {
+      reason: "conflict",
       hint,
       cause,
     });

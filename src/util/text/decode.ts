@@ -90,6 +90,7 @@ function otherFormat(bytes: Buffer): string | undefined {
 
 function notText(message: string): BeltError {
   return new BeltError("usage.invalid", message, {
+    reason: "bad-file",
     hint: 'Save the file as UTF-8 ("CSV UTF-8" in a spreadsheet), or convert it from its encoding: iconv -f WINDOWS-1252 -t UTF-8',
   });
 }

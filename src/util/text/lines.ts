@@ -9,12 +9,17 @@ const LONGEST_LINE_BYTES = 1024 * 1024;
 export class LineSplitter {
   #rest: Buffer[] = [];
   #restBytes = 0;
+  readonly #decode: (lines: Buffer) => string;
+
+  constructor(decode: (lines: Buffer) => string = String) {
+    this.#decode = decode;
+  }
 
   /** The lines that this chunk completes, without their newlines. */
   push(chunk: Buffer): readonly string[] {
     const end = chunk.lastIndexOf(NEWLINE);
     if (end === -1) return this.#keep(chunk);
-    const text = Buffer.concat([...this.#rest, chunk.subarray(0, end)]).toString();
+    const text = this.#decode(Buffer.concat([...this.#rest, chunk.subarray(0, end)]));
     this.#rest = [];
     this.#restBytes = 0;
     const lines = text.split("\n");
@@ -24,7 +29,7 @@ export class LineSplitter {
   /** The last line, if it had no newline. */
   flush(): readonly string[] {
     if (this.#restBytes === 0) return [];
-    const text = Buffer.concat(this.#rest).toString();
+    const text = this.#decode(Buffer.concat(this.#rest));
     this.#rest = [];
     this.#restBytes = 0;
     return [text];

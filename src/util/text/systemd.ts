@@ -29,6 +29,7 @@ function quoted(word: string): string {
 
 function unfit(path: string): BeltError {
   return new BeltError("usage.invalid", `systemd does not accept the path ${JSON.stringify(path)}`, {
+    reason: "unsupported",
     hint: "Move the file or folder to a path without quotes, backslashes and control characters.",
   });
 }

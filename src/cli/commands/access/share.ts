@@ -14,7 +14,10 @@ import { backupKey, fileToOpen, identityFile } from "../backup/backup.ts";
 /** @throws BeltError `usage.invalid` if the file exists, unless `--overwrite` was given. */
 export async function refuseOverwriting({ io }: CliContext, call: Call, file: string): Promise<void> {
   if (call.flag("--overwrite") || !(await io.host.exists(file))) return;
-  throw new BeltError("usage.invalid", `${file} already exists`, { hint: "Use another name, or add --overwrite." });
+  throw new BeltError("usage.invalid", `${file} already exists`, {
+    reason: "exists",
+    hint: "Use another name, or add --overwrite.",
+  });
 }
 
 /** Exports a cluster to one encrypted file. */
@@ -108,7 +111,10 @@ async function readSource(context: CliContext, source: string): Promise<string> 
     });
     if (text !== undefined) return text;
     if (!(await host.exists(source)))
-      throw new BeltError("usage.invalid", `there is no file ${source}`, { hint: "Create one with: belt export FILE" });
+      throw new BeltError("usage.invalid", `there is no file ${source}`, {
+        reason: "missing-file",
+        hint: "Create one with: belt export FILE",
+      });
   }
   const { place, file } = await fileToOpen(context, source);
   if (!source.endsWith(file)) say(context, `The newest backup in ${place.name} is ${visibleLine(file)}`);

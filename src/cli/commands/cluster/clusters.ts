@@ -61,6 +61,7 @@ export const clusterNew: CliCommand = {
 function noProvider(provider: string, known: readonly string[]): BeltError {
   const near = nearest(provider, known);
   return new BeltError("usage.invalid", `there is no provider "${provider}"`, {
+    reason: "not-found",
     hint: near ? `Did you mean ${near}?` : `Providers: ${known.join(", ")}`,
   });
 }

@@ -101,6 +101,7 @@ async function inputOf(args: readonly string[], context: CliContext): Promise<Sa
   const text = await readTextIfThere(file, mostBytes, (bytes) => bytes.toString("latin1"));
   if (text !== undefined) return { bytes: Buffer.from(text, "latin1"), file: arg };
   throw new BeltError("usage.invalid", `the file ${arg} does not exist`, {
+    reason: "missing-file",
     hint: "Name a file with hosts, or the hosts themselves: belt init mg1=ops@203.0.113.11",
   });
 }

@@ -81,7 +81,10 @@ export async function writePlanFile({ io }: CliContext, file: string, cluster: C
 export async function readPlanFile({ io }: CliContext, file: string, cluster: Cluster, now: Plan): Promise<Agreement> {
   const text = await io.host.readText(path.resolve(io.cwd, file), decodeText);
   if (text !== undefined) return readPlan({ file, text }, cluster, now);
-  throw new BeltError("usage.invalid", `there is no file ${file}`, { hint: `belt plan --out ${file}` });
+  throw new BeltError("usage.invalid", `there is no file ${file}`, {
+    reason: "missing-file",
+    hint: `belt plan --out ${file}`,
+  });
 }
 
 /** A template with the image that a plan file was written for, which may be that of an earlier release. */

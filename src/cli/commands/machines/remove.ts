@@ -62,6 +62,7 @@ function refuseMade(views: readonly MachineView[], present: readonly string[]): 
   if (made.length === 0) return;
   const names = compressNames(made.map(({ name }) => name));
   throw new BeltError("usage.invalid", `belt created ${names}, and release is only for existing hosts`, {
+    reason: "unsupported",
     hint: `belt rm ${names}`,
   });
 }

@@ -93,6 +93,7 @@ export const ip: CliCommand = {
 async function ofBalancer(context: CliContext, cluster: Cluster, isPrivate: boolean): Promise<readonly string[]> {
   if (isPrivate)
     throw new BeltError("usage.invalid", "belt knows only the public address of the balancer", {
+      reason: "unsupported",
       hint: "belt ip balancer",
     });
   const found = await cluster.balancerAddress(context.signal);
@@ -131,6 +132,7 @@ export const consoleLog: CliCommand = {
     const { console: log } = await cluster.provider();
     if (!log || !machine) {
       throw new BeltError("usage.invalid", `provider ${cluster.spec.provider} has no console log for ${name}`, {
+        reason: "unsupported",
         hint: `belt ssh ${name} --sudo -- journalctl -b`,
       });
     }

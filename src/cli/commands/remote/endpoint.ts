@@ -88,6 +88,7 @@ export const dockerContext: CliCommand = {
     const { io } = context;
     if ((await io.host.findProgram("docker")) === undefined)
       throw new BeltError("usage.invalid", "there is no docker command on this host", {
+        reason: "missing-program",
         hint: "Install docker's client, or use belt docker, which works without one.",
       });
 

@@ -118,6 +118,7 @@ async function copyAll(
 
 function noScp(): BeltError {
   return new BeltError("usage.invalid", "there is no scp on this host", {
+    reason: "missing-program",
     hint: "Install OpenSSH's client (Debian: openssh-client), or pipe: belt ssh node1 -- 'cat > FILE' < FILE",
   });
 }

@@ -153,7 +153,7 @@ function unknownTopic(file: Section, topic: string): BeltError {
     : "`belt explain` lists the sections of the cluster file.";
   const guess =
     others.length > 0 ? `Did you mean one of these? ${[only, ...others].join(", ")}` : `Did you mean ${only}?`;
-  return new BeltError("usage.invalid", message, { hint: only === undefined ? listing : guess });
+  return new BeltError("usage.invalid", message, { reason: "not-found", hint: only === undefined ? listing : guess });
 }
 
 function similarTopics(file: Section, topic: string): readonly string[] {

@@ -80,6 +80,7 @@ export const policy: CliCommand = {
         "usage.invalid",
         `the provider ${provider} ${isDns ? "has no DNS that takes credentials" : "takes no credentials"}`,
         {
+          reason: "unsupported",
           hint: isDns
             ? "Name the service in dns.provider, such as: belt policy cloudflare"
             : "No permissions are needed.",

@@ -53,6 +53,7 @@ async function writePage({ io }: Pick<CliContext, "io">, page: string, run: Run)
   const before = file.startsWith("/dev/") ? undefined : await io.host.readText(file); // a device may never answer
   if (before && !before.startsWith("<!doctype html>"))
     throw new BeltError("usage.invalid", `${page} exists, and is not a report`, {
+      reason: "exists",
       hint: "Name another file with --out, or remove the existing file first.",
     });
   await io.host.writeFile(file, reportPage(run), 0o600);
@@ -69,6 +70,7 @@ async function runIn({ io }: Pick<CliContext, "io">, file: string, cluster?: str
   const run = text === undefined ? undefined : readRun(file, text);
   if (run) return { file, run: { ...run, cluster: run.cluster ?? cluster } };
   throw new BeltError("usage.invalid", `cannot read ${file}: it is missing, or you may not read it`, {
+    reason: "missing-file",
     hint: "Without a file, belt report shows the last run that changed something or failed.",
   });
 }
@@ -86,6 +88,7 @@ async function lastRun(context: CliContext): Promise<RunInFile> {
   const [newest] = logs;
   if (newest !== undefined) return await runIn(context, newest, name);
   throw new BeltError("usage.invalid", `there is no log of ${name} yet`, {
+    reason: "not-found",
     hint: "Commands that change the cluster leave one, such as belt up.",
   });
 }

@@ -97,7 +97,7 @@ function pick(listed: readonly ListedDisk[], name: string): ListedDisk {
   const message = disk
     ? `${others.length + 1} disks are called ${name}; name one by its id`
     : `there is no disk ${name}`;
-  throw new BeltError("usage.invalid", message, { hint: "List the disks: belt disk ls" });
+  throw new BeltError("usage.invalid", message, { reason: "not-found", hint: "List the disks: belt disk ls" });
 }
 
 /** Deletes a disk with its data. Its holder unmounts it first, and refuses if anything uses it. */

@@ -80,7 +80,7 @@ export function choose(
   { volumes = [], backup }: BackupChoice,
 ): readonly VolumeBackup[] {
   const none = (what: string, hint = "List the backups: belt volume backups"): BeltError =>
-    new BeltError("usage.invalid", `${store.name} has no backup${what}`, { hint });
+    new BeltError("usage.invalid", `${store.name} has no backup${what}`, { reason: "not-found", hint });
   const named = backups.find(({ id }) => backup?.startsWith(id));
   if (newer && !named) throw newer;
   if (backup !== undefined && !named) throw none(` ${backup}`);

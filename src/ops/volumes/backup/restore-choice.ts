@@ -67,6 +67,7 @@ export function meantAmong(
     .flatMap((series) => series.slice(0, 1))
     .map((one) => `From ${describeBackup(one)}: ${belt("volume restore", one.volume, "--backup", one.id, ...flags)}`);
   throw new BeltError("usage.invalid", `${first.volume} was backed up from several machines`, {
+    reason: "ambiguous",
     hint: commands.join("\n"),
   });
 }

@@ -249,6 +249,7 @@ function homeOf(seen: Survey, backup: VolumeBackup, { as }: VolumeRestore): Volu
       : `${backup.node} is gone, or does not answer`;
   const example = (holders[0] ?? fitting[0] ?? seen.hosts[0])?.name ?? "NODE";
   throw new BeltError("usage.invalid", `it is not clear where to restore ${volume}: ${why}`, {
+    reason: "ambiguous",
     hint: `Name a machine, for example: ${belt("volume restore", backup.volume, "--backup", backup.id, "--node", example, ...(as ? ["--as", as] : []), ...(as && !isOthers ? [] : ["--replace"]))}`,
   });
 }

@@ -331,5 +331,5 @@ function dumpOf({ name, spec }: Mounter, source: Source): { command: string; tar
 }
 
 function invalid(message: string, hint: string): BeltError {
-  return new BeltError("usage.invalid", message, { hint });
+  return new BeltError("usage.invalid", message, { reason: "not-applicable", hint });
 }

@@ -34,6 +34,7 @@ export async function volumeKey({ deps, folder, keyring, spec }: ClusterContext)
   const { publicKey, privateKey } = former[0] ?? current;
   if (operatorOf(publicKey) !== undefined)
     throw new BeltError("usage.invalid", "your access does not include the key of the volume backups", {
+      reason: "credentials",
       hint: "Ask the cluster's owner for the output of belt volume key, and set BELT_VOLUME_KEY to it.",
     });
   return new Secret(
@@ -63,12 +64,14 @@ export async function storeOf(context: ClusterContext): Promise<Store> {
   const { volumes } = spec.backup ?? {};
   if (!volumes)
     throw new BeltError("usage.invalid", "the cluster file does not say where volumes are backed up", {
+      reason: "setting",
       hint: "Add a line such as this to it: backup: { to: ./backups, volumes: {} }",
     });
   const { credentials } = storeAccount(context);
   const missing = credentials.filter((name) => !deps.env[name]?.trim());
   if (missing.length > 0)
     throw new BeltError("usage.invalid", `${volumes.to} needs ${missing.join(" and ")}`, {
+      reason: "credentials",
       hint: "Nodes hold these while restic runs, so use credentials that open this store alone. See: belt explain backup.volumes",
     });
   const secrets = credentials.map((name) => deps.env[name]?.trim() ?? "");

@@ -136,6 +136,7 @@ function requireGivenUp(
 async function sourceOf(seen: Survey, { volume, from, to }: VolumeMove, signal: AbortSignal): Promise<VolumeHost> {
   if (volume.includes("/"))
     throw new BeltError("usage.invalid", "belt moves named volumes, not bind mounts", {
+      reason: "unsupported",
       hint: "Stop the service, and copy its folder with owners and times, as rsync -a does. Then deploy it with a constraint for the new node.",
     });
   const asked = from === undefined ? seen.hosts : [hostOf(seen, from)];
@@ -153,8 +154,6 @@ async function sourceOf(seen: Survey, { volume, from, to }: VolumeMove, signal: 
   throw new BeltError(
     "usage.invalid",
     `${compressNames(doubtful)} ${have} a volume ${volume}: ${await describeAll(holders, volume, signal)}`,
-    {
-      hint: "Name the one to move: --from NODE",
-    },
+    { reason: "ambiguous", hint: "Name the one to move: --from NODE" },
   );
 }

@@ -141,9 +141,7 @@ function refuseReadableWays({ middlewareStack }: Sdk): void {
       throw new BeltError(
         "usage.invalid",
         `endpoint_url in the AWS configuration points to ${hostname} without https`,
-        {
-          hint: "Use https://, or remove endpoint_url from ~/.aws/config.",
-        },
+        { reason: "setting", hint: "Use https://, or remove endpoint_url from ~/.aws/config." },
       );
     },
     { step: "build", name: "beltkitReadableWays" },

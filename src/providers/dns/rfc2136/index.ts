@@ -1,9 +1,11 @@
 import { isIP } from "node:net";
 import { z } from "zod";
+import { forAll } from "../../../util/async/concurrency.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { Secret } from "../../../util/secret.ts";
 import type { DnsContext, DnsPlugin, RecordChange, Zone } from "../dns.ts";
-import { setsIn, updateOf } from "./records.ts";
+import { fullName } from "../zone-file.ts";
+import { setsIn, trialOf, updateOf } from "./records.ts";
 import { ask, type Outcome, type Server, secretVariable, titleOf } from "./server.ts";
 import { algorithms } from "./tsig.ts";
 import { encodeRequest, types } from "./wire.ts";
@@ -77,15 +79,18 @@ function serverOf({ env }: DnsContext, { server, port, keyName, algorithm }: z.i
 /** A message has at most 65,535 bytes; the rest is room for its signature. */
 const mostBytes = 65_000;
 
-async function update(
-  at: { readonly context: DnsContext; readonly server: Server; readonly zone: string },
-  changes: readonly RecordChange[],
-  signal: AbortSignal,
-): Promise<void> {
+interface Place {
+  readonly context: DnsContext;
+  readonly server: Server;
+  readonly zone: string;
+}
+
+async function update(at: Place, changes: readonly RecordChange[], signal: AbortSignal): Promise<void> {
   const request = updateOf(changes, at.zone);
   if (encodeRequest(0, request).length <= mostBytes) {
     const { rcode } = await ask(at.context, at.server, request, signal);
-    if (rcode !== "NOERROR") throw refusal(at.server, `update the zone ${at.zone}`, rcode);
+    const refused = rcode === "REFUSED" ? await refusedAmong(at, changes, signal) : [];
+    if (rcode !== "NOERROR") throw refusal(at.server, `update the zone ${at.zone}`, rcode, refused);
     return;
   }
   const [first, second] = changes;
@@ -100,10 +105,26 @@ async function update(
   await update(at, changes.slice(half), signal);
 }
 
-function refusal(server: Server, doing: string, rcode: string): BeltError {
+/** The server refuses a whole update, and does not say for which records. So each is tried, up to 100. */
+async function refusedAmong(
+  at: Place,
+  changes: readonly RecordChange[],
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const sets = changes.flatMap(({ before, after }) => after ?? before ?? []).slice(0, 100);
+  const tried = await forAll(sets, (set) => ask(at.context, at.server, trialOf(set, at.zone), signal), 8).catch(
+    () => [],
+  );
+  return sets.flatMap(({ name, type }, index) =>
+    tried[index]?.rcode === "REFUSED" ? `${fullName(name, at.zone)} ${type}` : [],
+  );
+}
+
+function refusal(server: Server, doing: string, rcode: string, records: readonly string[] = []): BeltError {
   const start = `${titleOf(server)} did not ${doing}`;
+  const what = records.length > 0 ? `change ${records.join(", ")}` : "do that";
   if (rcode === "REFUSED")
-    return new BeltError("provider.requirements", `${start}: the key ${server.key.name} may not do that (REFUSED)`, {
+    return new BeltError("provider.requirements", `${start}: the key ${server.key.name} may not ${what} (REFUSED)`, {
       hint: "Allow the key transfers and updates of the zone, at its primary server. This prints an example: belt policy rfc2136",
     });
   if (rcode === "NOTAUTH")

@@ -69,6 +69,14 @@ export function updateOf(changes: readonly RecordChange[], zone: string): Reques
   return { opcode: "update", question: { name: zone, type: types.SOA }, answers: prerequisites, authorities: updates };
 }
 
+/** An update that needs the permission for a set, and changes nothing: it deletes a value that no such set has. */
+export function trialOf(set: RecordSet, zone: string): Request {
+  const { type, write } = codecOf(set);
+  const data = write({ A: "0.0.0.255", AAAA: "100::ff" }[set.type] ?? "trial.invalid");
+  const absent = { name: fullName(set.name, zone), type, class: classes.NONE, ttl: 0, data };
+  return { opcode: "update", question: { name: zone, type: types.SOA }, authorities: [absent] };
+}
+
 function codecOf({ type }: RecordSet): Codec {
   const codec = codecs[type];
   if (!codec) throw new BeltError("internal", `cannot write records of the type ${type}`);

@@ -108,9 +108,7 @@ async function requireKeepable(host: Host, machineImage: string, name: string): 
     throw new BeltError(
       "usage.invalid",
       `a machine created from ${machineImage} cannot be saved as the image ${name}`,
-      {
-        hint: `The machine can only be saved as ${machineImage}-docker.`,
-      },
+      { reason: "unsupported", hint: `The machine can only be saved as ${machineImage}-docker.` },
     );
   }
   if (await host.store.readImage(name)) {
@@ -122,7 +120,10 @@ async function requireKeepable(host: Host, machineImage: string, name: string): 
 
 function requireKnown(name: string): void {
   if (imageNames.some((known) => known === name)) return;
-  throw new BeltError("usage.invalid", `there is no image ${name}`, { hint: `Images: ${imageNames.join(", ")}.` });
+  throw new BeltError("usage.invalid", `there is no image ${name}`, {
+    reason: "not-found",
+    hint: `Images: ${imageNames.join(", ")}.`,
+  });
 }
 
 /** Files that belong only to the machine that the layer was created on, or that nobody needs. */
