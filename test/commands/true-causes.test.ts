@@ -50,7 +50,7 @@ test("plan prints a refusal of several lines as up does, and once", () => {
 test.for([
   ["scale workers --json", "argument"],
   ["rollback nothing --json", "not-found"],
-  ["import nothing.age --json", "missing-file"],
+  ["stack deploy -c nothing.yml shop --json", "missing-file"],
   ["volume backups --json", "setting"],
 ])("belt %s gives the reason %s", async ([line, reason]) => {
   expect(await team.belt("a", line, 2)).toMatch(new RegExp(`"code": ?"usage.invalid", ?"reason": ?"${reason}"`));
