@@ -11,9 +11,10 @@ import { Disks } from "./compare/disks.ts";
 import { findingText } from "./compare/finding.ts";
 import { lostWithService } from "./compare/image-volumes.ts";
 import { convertStack, requireStackName } from "./compose/convert.ts";
+import type { AskSwarm } from "./compose/lacks.ts";
 import { desiredStack } from "./desired.ts";
 import { withPins } from "./pins.ts";
-import { diffOf, planStack, type StackPlan } from "./plan.ts";
+import { diffOf, lackOf, planStack, type StackPlan } from "./plan.ts";
 import { nodesRunning, sampler } from "./sample.ts";
 import { selectServices } from "./select.ts";
 import type { StackDiff, StackFiles, StackOptions } from "./types.ts";
@@ -70,14 +71,24 @@ export async function deployStack(
 
 async function prepare(
   context: LiveCluster,
-  stack: StackFiles & Pick<Applying, "aside">,
+  stack: StackFiles & Pick<Applying, "aside" | "onWarning">,
   signal: AbortSignal,
 ): Promise<Applying> {
   // Connect to the swarm while the docker client reads the Compose files. Errors in the files are reported first.
   const lookup = findStack(context, stack, signal);
   lookup.catch(() => {});
-  const { converted, unselected } = selectServices(await convertStack(context.deps, stack, signal), stack);
-  for (const message of converted.warnings) emit(context, { event: "note", message });
+  const askSwarm: AskSwarm = async (stored) => {
+    const { managers, live } = await lookup;
+    const all = await withConfigs(managers, { live, services: [], stored }, signal);
+    return stored
+      .flatMap((one) => lackOf(all, one, [stack.name]) ?? [])
+      .map(({ message, fix }) => `${message}. ${fix}`);
+  };
+  const { converted, unselected } = selectServices(await convertStack(context.deps, stack, signal, askSwarm), stack);
+  for (const message of converted.warnings) {
+    emit(context, { event: "note", message });
+    stack.onWarning?.(message);
+  }
   const { managers, disks, before, nodesOf, live: own } = await lookup;
   const desired = await desiredStack(context, { stack, converted, live: own, managers }, signal);
   const live = await withConfigs(managers, { live: own, services: desired.services, stored: desired.stored }, signal);

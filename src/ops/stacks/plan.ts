@@ -17,7 +17,9 @@ import {
 } from "../../swarm/stacks/spec.ts";
 import { pinnedLike, pinnedSpec, refuseHalted, unpinnedSpec } from "../../swarm/tasks/data-spec.ts";
 import { hidingCredentials } from "../../util/credentials.ts";
-import { BeltError } from "../../util/errors.ts";
+import { type Finding, refusal } from "../../util/finding.ts";
+import { quoteArgument } from "../../util/process/shell.ts";
+import { visibleLine } from "../../util/text/visible.ts";
 import { claimsOf, inRounds, newClaims, refusedPort, sharedClaims, toleratesWriters } from "./claims.ts";
 import { type Desired, saltedHash } from "./desired.ts";
 import { type Difference, differences, fieldChanges, replacesTasks } from "./differences.ts";
@@ -53,7 +55,7 @@ const builtIn = /^(?:host|bridge|none|default|nat)$/;
  *
  * @param mayRemove whether a service that is not desired goes.
  * @param pins by service, the host name of its new pin; `undefined` ends its pin.
- * @throws BeltError `usage.invalid` for what the swarm would refuse halfway.
+ * @throws BeltError `usage.invalid` with all that the swarm would refuse halfway.
  */
 export function planStack(
   live: LiveStack,
@@ -101,14 +103,24 @@ export function planStack(
       services: [...desired.services, ...kept.map(({ asDeployed }) => asDeployed)],
     },
   };
-  for (const one of [...networks, ...desired.stored]) checkObject(live, one);
-  for (const spec of desired.services) checkService(plan, spec);
+  const refused = [
+    ...[...networks, ...desired.stored].flatMap((one) => [...checkObject(live, one)]),
+    ...desired.services.flatMap((spec) => [
+      ...checkService(plan, spec),
+      ...checkPorts(plan, spec),
+      ...checkData(plan, spec),
+    ]),
+    ...missingObjects(plan),
+  ];
   const circle = inRounds(live, writes).circle.map(({ spec }) => nameOf(spec));
   if (circle.length > 0)
-    refuse(
-      `${circle.join(" and ")} wait for each other's ports, and the swarm gives a port to one service at a time`,
-      "First deploy one of these services without its ports, then deploy these files again.",
+    refused.push(
+      refuse(
+        `${circle.join(" and ")} wait for each other's ports, and the swarm gives a port to one service at a time`,
+        "First deploy one of these services without its ports, then deploy these files again.",
+      ),
     );
+  if (refused.length > 0) throw refusal("usage.invalid", refused, { separator: "\n" });
   return plan;
 }
 
@@ -118,66 +130,80 @@ export function loginHash({ logins, salt }: Desired, service: string): string | 
   return login && saltedHash(salt, login.reveal());
 }
 
-function refuse(message: string, hint: string): never {
-  throw new BeltError("usage.invalid", message, { hint });
+type Refused = Pick<Finding, "message" | "fix">;
+
+function refuse(message: string, fix: string): Refused {
+  return { message: visibleLine(message), fix: visibleLine(fix) };
 }
 
-function checkObject(live: LiveStack, { kind, name, spec }: StackPlan["creates"][number]): void {
+/** Source: swarmkit, manager/controlapi/common.go. */
+function* checkName(kind: Reference["kind"] | "service", name: string): Generator<Refused> {
+  const isHost = kind === "service" || kind === "network";
+  if (isHost && name.length > 63)
+    yield refuse(`the name ${name} is longer than 63 characters`, `Shorten the name of the stack or of the ${kind}.`);
+  if (!/^[a-z0-9](?:[\w.-]*[a-z0-9])?$/i.test(name) || (isHost && name.includes(".")))
+    yield refuse(
+      `the swarm does not allow the name ${name} for a ${kind}`,
+      `Name a ${kind} with letters and digits, and only ${isHost ? "" : "dots, "}- or _ between them.`,
+    );
+}
+
+function* checkObject(live: LiveStack, { kind, name, spec }: StackPlan["creates"][number]): Generator<Refused> {
   const bytes = Buffer.byteLength(String(spec["Data"] ?? ""), "base64");
   const own = name.replace(`_${labelOf(spec, contentLabel)}`, "");
   if (kind !== "network" && !spec["Driver"] && (bytes === 0 || bytes >= mostBytes[kind]))
-    refuse(
+    yield refuse(
       `the file of the ${kind} ${own} has ${bytes} bytes`,
       `A ${kind} must not be empty, and must be smaller than ${mostBytes[kind] / 1024} KiB.`,
     );
   const { labels } = objectOf(live, { kind, name }) ?? {};
+  if (!labels) yield* checkName(kind, name);
   if (kind === "network" && labels && labels[stackLabel] !== live.name)
-    refuse(
+    yield refuse(
       `the network ${name} already exists, and does not belong to this stack`,
       "To use that network, mark it external: true in the Compose file.",
     );
 }
 
-function checkService(plan: StackPlan, spec: RawObject): void {
-  const { live, creates } = plan;
+function* checkService({ live }: StackPlan, spec: RawObject): Generator<Refused> {
   const name = nameOf(spec);
   const remove = `belt docker service rm ${name}`;
-  if (name.length > 63)
-    refuse(`the name ${name} is longer than 63 characters`, "Shorten the name of the stack or of the service.");
+  yield* checkName("service", name);
   if (live.otherServices.some((one) => one.name === name))
-    refuse(
+    yield refuse(
       `the service ${name} already exists, and does not belong to this stack`,
       `Rename the service in the file, or remove the existing service: ${remove}`,
     );
   const now = live.services.get(name);
   if (now && modeOf(now.spec) !== modeOf(spec))
-    refuse(
+    yield refuse(
       `the swarm cannot change the mode of ${name}`,
       `Rename the service and deploy with --prune, or remove the service first: ${remove}`,
     );
   if (modeOf(spec).endsWith("Job") && spec["UpdateConfig"])
-    refuse(`${name} is a job, and the swarm does not allow update_config for jobs`, "Remove its update_config.");
-  for (const one of referencesIn(spec)) {
-    if (
-      objectOf(live, one) ||
-      objectOf({ objects: creates }, one) ||
-      (one.kind === "network" && builtIn.test(one.name))
-    )
-      continue;
-    if (one.kind === "network" && live.localNetworks?.includes(one.name))
-      refuse(
-        `${name} needs the network ${one.name}, which exists only as a local network on one manager, not as a swarm network`,
-        `Replace it: belt docker network rm ${one.name} && belt docker network create --driver overlay --attachable ${one.name}`,
-      );
-    const create =
-      one.kind === "network" ? `network create --driver overlay ${one.name}` : `${one.kind} create ${one.name} FILE`;
-    refuse(
-      `${name} needs the ${one.kind} ${one.name}, which the swarm does not have`,
-      `Create it: belt docker ${create}`,
+    yield refuse(`${name} is a job, and the swarm does not allow update_config for jobs`, "Remove its update_config.");
+}
+
+function missingObjects({ live, creates, desired }: StackPlan): readonly Refused[] {
+  const uses = desired.services.flatMap((spec) => referencesIn(spec).map((one) => ({ ...one, user: nameOf(spec) })));
+  return [...Map.groupBy(uses, ({ kind, name }) => `${kind} ${name}`).values()].flatMap((same) => {
+    const users = [...new Set(same.map(({ user }) => user))];
+    return same[0] && !objectOf({ objects: creates }, same[0]) ? (lackOf(live, same[0], users) ?? []) : [];
+  });
+}
+
+/** The refusal for an external object, if the swarm lacks it. */
+export function lackOf(live: LiveStack, { kind, name }: Reference, users: readonly string[]): Refused | undefined {
+  if (objectOf(live, { kind, name }) || (kind === "network" && builtIn.test(name))) return undefined;
+  const need = `${users.join(", ")} ${users.length === 1 ? "needs" : "need"} the ${kind} ${name}`;
+  const quoted = quoteArgument(name);
+  if (kind === "network" && live.localNetworks?.includes(name))
+    return refuse(
+      `${need}, which exists only as a local network on one manager, not as a swarm network`,
+      `Replace it: belt docker network rm ${quoted} && belt docker network create --driver overlay --attachable ${quoted}`,
     );
-  }
-  checkPorts(plan, spec);
-  checkData(plan, spec);
+  const create = kind === "network" ? `network create --driver overlay ${quoted}` : `${kind} create ${quoted} FILE`;
+  return refuse(`${need}, which the swarm does not have`, `Create it: belt docker ${create}`);
 }
 
 /** The way out if a service that stays as it runs is in the way. */
@@ -187,14 +213,14 @@ function keptHint({ unselected }: Desired, service: string): string {
   return `${service} is no longer in the Compose files. To remove it first, deploy ${unselected ? "the whole stack " : ""}with --prune.`;
 }
 
-function checkPorts({ live, desired, keeps }: StackPlan, spec: RawObject): void {
+function* checkPorts({ live, desired, keeps }: StackPlan, spec: RawObject): Generator<Refused> {
   const name = nameOf(spec);
   const ports = claimsOf(spec).filter(({ kind }) => kind !== "data");
   const twice = [...Map.groupBy(ports, ({ key }) => key)].find(([, same]) => same.length > 1);
-  if (twice) refuse(`${name} publishes port ${twice[0]} twice`, "Publish it once.");
+  if (twice) yield refuse(`${name} publishes port ${twice[0]} twice`, "Publish it once.");
   const meshed = listAt(spec, "EndpointSpec", "Ports").some(({ PublishMode }) => PublishMode !== "host");
   if (meshed && valueAt(spec, "EndpointSpec", "Mode") === "dnsrr")
-    refuse(
+    yield refuse(
       `${name} cannot have ports in the routing mesh with endpoint_mode: dnsrr`,
       "Publish them with mode: host, or remove the endpoint_mode.",
     );
@@ -205,7 +231,7 @@ function checkPorts({ live, desired, keeps }: StackPlan, spec: RawObject): void 
     const { ours, theirs } = refusedPort(claims, other) ?? {};
     if (!ours || !theirs) continue;
     const mode = ours.kind === theirs.kind ? "" : theirs.kind === "port" ? " in the routing mesh" : " in host mode";
-    refuse(
+    yield refuse(
       `${name} cannot publish ${ours.title}: ${other.name} already publishes that port${mode}`,
       keeps.includes(other.name) ? keptHint(desired, other.name) : "Publish another port.",
     );
@@ -213,7 +239,7 @@ function checkPorts({ live, desired, keeps }: StackPlan, spec: RawObject): void 
 }
 
 /** What a service that goes has, it gives up first. Data is shared only by services that are both desired with it. */
-function checkData({ live, desired, keeps }: StackPlan, spec: RawObject): void {
+function* checkData({ live, desired, keeps }: StackPlan, spec: RawObject): Generator<Refused> {
   const claims = newClaims(live, spec).filter(({ kind }) => kind === "data");
   for (const other of claims.length > 0 ? live.services.values() : []) {
     if (isMigration(other.spec)) continue; // it works on the data of other services, and a rollback leaves it in place
@@ -221,9 +247,9 @@ function checkData({ live, desired, keeps }: StackPlan, spec: RawObject): void {
     const next = [...desired.services, ...(desired.unselected ?? [])].find((one) => nameOf(one) === other.name);
     for (const claim of sharedClaims(claims, other.spec)) {
       const message = `${nameOf(spec)} cannot take over ${claim.title}: ${other.name} still mounts it`;
-      if (!next && keeps.includes(other.name)) refuse(message, keptHint(desired, other.name));
+      if (!next && keeps.includes(other.name)) yield refuse(message, keptHint(desired, other.name));
       if (next && sharedClaims([claim], next).length === 0)
-        refuse(
+        yield refuse(
           message,
           `Both services would write to it during the update. Remove the mount from ${other.name} in a separate deploy first.`,
         );

@@ -33,7 +33,7 @@ export interface StackOptions extends DataLossConsent {
    * a service that no node can take is refused before any change.
    */
   readonly graceMs?: number | undefined;
-  /** Called before the first change, for each difference that stays and each risk to data. */
+  /** Called before the first change, for each warning about the files, each difference that stays and each risk to data. */
   readonly onWarning?: ((warning: string) => void) | undefined;
   /** Called for each failed service, before `stack.failed` is thrown. Errors and events hold no log lines. */
   readonly onFailure?: ((failure: ServiceFailure) => void) | undefined;

@@ -1,5 +1,6 @@
 import path from "node:path";
 import { nameOf } from "../../../swarm/stacks/spec.ts";
+import { withDeadline } from "../../../util/async/deadline.ts";
 import { credentialsIn, hidingCredentials } from "../../../util/credentials.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { pathExists } from "../../../util/fs/host-files.ts";
@@ -9,8 +10,9 @@ import type { Needs } from "../migrations.ts";
 import type { StackFiles } from "../types.ts";
 import { askClient, findClient, type Host } from "./client.ts";
 import { takeDependencies, withMigrations } from "./depends-on.ts";
+import type { AskSwarm } from "./lacks.ts";
 import type { Recorded } from "./recorder.ts";
-import { sopsWarnings, valuesToHide, withStandIns, withValues } from "./secrets.ts";
+import { missingValues, sopsWarnings, valuesToHide, withStandIns, withValues } from "./secrets.ts";
 import { readSources } from "./sources.ts";
 import { variableWarnings } from "./variables.ts";
 
@@ -28,9 +30,15 @@ export interface Converted {
 /**
  * Runs `docker stack deploy` against a recorder, so that the specs are Docker's own. `docker stack config` makes no specs.
  *
+ * @param askSwarm lets a refusal also name what the swarm lacks.
  * @throws BeltError `usage.invalid` for a file that Docker refuses; `stack.no-client`.
  */
-export async function convertStack(host: Host, stack: StackFiles, signal: AbortSignal): Promise<Converted> {
+export async function convertStack(
+  host: Host,
+  stack: StackFiles,
+  signal: AbortSignal,
+  askSwarm?: AskSwarm,
+): Promise<Converted> {
   requireStackName(stack.name);
   const client = { ...host, docker: await findClient(host) };
   const { sources: written, dependencies } = await takeDependencies(await readSources(host, stack));
@@ -43,13 +51,28 @@ export async function convertStack(host: Host, stack: StackFiles, signal: AbortS
   const credentials = [...credentialsIn(Object.fromEntries(sources.variables)), ...valuesToHide(taken)];
   const hide = hidingCredentials(credentials);
   const warnings = [...sources.warnings, ...remarks].map(visibleLine);
-  if (!answer.isAccepted) {
+  const unset = missingValues(taken, answer.isAccepted ? answer.recorded : undefined);
+  if (!answer.isAccepted || unset.length > 0) {
+    const { lacksOf } = await import("./lacks.ts");
+    // A swarm that does not answer must not hide the faults of the files.
+    const ask: AskSwarm = (externals) =>
+      withDeadline(
+        { ms: 5000, what: "no answer" },
+        host.clock,
+        signal,
+        async () => (await askSwarm?.(externals)) ?? [],
+      ).catch(() => []);
+    const lacks = [...unset, ...(await lacksOf(host.cwd, written, ask)).map(hide)].map(visibleLine);
+    signal.throwIfAborted();
+    if (answer.isAccepted)
+      throw new BeltError("usage.invalid", lacks.join("\n  "), {
+        hint: ["Export each variable, or set it in an --env-file; nothing was deployed.", ...unread].join(" "),
+      });
+    warnings.push(...lacks);
     const { explainRefusal } = await import("./explain.ts");
     throw await explainRefusal(client, { stack, sources, stderr: answer.stderr, warnings, unread, hide }, signal);
   }
-  const objects = withValues(answer.recorded, taken, unread).toSorted((a, b) =>
-    naturalCompare(nameOf(a.spec), nameOf(b.spec)),
-  );
+  const objects = withValues(answer.recorded, taken).toSorted((a, b) => naturalCompare(nameOf(a.spec), nameOf(b.spec)));
   if (!objects.some(({ kind }) => kind === "service"))
     throw new BeltError("usage.invalid", `${stack.files.join(", ")}: there are no services`, {
       hint: `To remove the stack: belt stack rm ${stack.name}`,

@@ -12,7 +12,7 @@ export interface Refusal {
   readonly stack: StackFiles;
   readonly sources: Sources;
   readonly stderr: string;
-  /** Those about variables, which are often the cause. */
+  /** Those about variables, which are often the cause, and all that is missing. */
   readonly warnings: readonly string[];
   /** The note about a `.env` that was not read, if there is one. */
   readonly unread: readonly string[];

@@ -1,6 +1,5 @@
 import type { PlacedEntry } from "../../../config/placed-yaml.ts";
 import { nameOf } from "../../../swarm/stacks/spec.ts";
-import { BeltError } from "../../../util/errors.ts";
 import { randomHex } from "../../../util/random.ts";
 import { Secret } from "../../../util/secret.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
@@ -75,23 +74,14 @@ export function valuesToHide(taken: FromVariables): readonly string[] {
   return values.filter((value) => value.length >= 4);
 }
 
-/**
- * Puts the values in place of their stand-ins.
- *
- * @param unread the note about a `.env` that was not read, if there is one.
- * @throws BeltError `usage.invalid` with every variable that is unset, empty or encrypted.
- */
-export function withValues(
-  objects: readonly Recorded[],
-  taken: FromVariables,
-  unread: readonly string[],
-): readonly Recorded[] {
-  const used = new Set(objects.map(contentOf));
-  const lacks = [...taken].flatMap(([standIn, { value, lack }]) => (used.has(standIn) && !value ? lack : []));
-  if (lacks.length > 0)
-    throw new BeltError("usage.invalid", lacks.map(visibleLine).join("\n  "), {
-      hint: ["Export each variable, or set it in an --env-file; nothing was deployed.", ...unread].join(" "),
-    });
+/** A line for each variable that is unset, empty or encrypted. With the client's objects, without those that a later file overrides. */
+export function missingValues(taken: FromVariables, objects?: readonly Recorded[]): readonly string[] {
+  const used = new Set(objects?.map(contentOf) ?? taken.keys());
+  return [...taken].flatMap(([standIn, { value, lack }]) => (used.has(standIn) && !value ? lack : []));
+}
+
+/** Puts the values in place of their stand-ins. */
+export function withValues(objects: readonly Recorded[], taken: FromVariables): readonly Recorded[] {
   return objects.map((one) => {
     const value = taken.get(contentOf(one))?.value;
     return value ? { ...one, spec: { ...one.spec, Data: Buffer.from(value.reveal()).toString("base64") } } : one;

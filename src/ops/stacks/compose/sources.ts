@@ -3,6 +3,7 @@ import type { Placed, PlacedEntry, PlacedYaml } from "../../../config/placed-yam
 import type { Dependencies } from "../../../state/dependencies.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { readTextIfThere, sizeOf } from "../../../util/fs/files.ts";
+import { pathExists } from "../../../util/fs/host-files.ts";
 import { decodeText } from "../../../util/text/decode.ts";
 import type { StackFiles } from "../types.ts";
 import { type EnvVariable, mostEnvFileBytes, readEnvFile } from "./env-file.ts";
@@ -41,6 +42,10 @@ export async function readSources(
   const values = new Map<string, EnvVariable>();
   const around = { above: (name: string) => shell.get(name), below: values };
   let warnings: readonly string[] = [];
+  const missing: string[] = [];
+  for (const file of stack.envFiles ?? [])
+    if (!(await pathExists(path.resolve(cwd, file)).catch(() => true))) missing.push(`there is no file ${file}`);
+  if (missing.length > 1) throw new BeltError("usage.invalid", missing.join("\n"), { hint: "Check their paths." });
   for (const file of stack.envFiles ?? []) {
     const own = readEnvFile(file, await readNamed(cwd, file, mostEnvFileBytes), around);
     for (const [name, variable] of own.variables) values.set(name, variable);
