@@ -42,7 +42,7 @@ it("belt status --check names the services that are short of tasks on real engin
     .toEqual([
       6,
       "service crashing runs 1 of 2 tasks: task: non-zero exit (3)",
-      "service large runs 0 of 1 tasks: no suitable node (insufficient resources on 2 nodes)",
+      "service large runs 0 of 1 tasks: no node fits: no room for its reservation of 4000 CPUs on 2 nodes",
     ]);
   expect((await rig.belt("status")).code).toBe(0);
 

@@ -18,9 +18,9 @@ export interface TestRegistry extends AsyncDisposable {
  *
  * @param login the `user:password` that it wants; anybody may pull unless given.
  */
-export async function startRegistry(address: string, login?: string): Promise<TestRegistry> {
+export async function startRegistry(address: string, login?: string, architecture = "amd64"): Promise<TestRegistry> {
   const asked: string[] = [];
-  const contents = await imageContents();
+  const contents = await imageContents(architecture);
   const server = createServer((request, response) => {
     asked.push(wordsOf(request));
     if (login !== undefined && basic(request.headers.authorization) !== login)
@@ -68,7 +68,7 @@ function answer(request: IncomingMessage, response: ServerResponse, contents: Re
 }
 
 /** An image's parts by digest, and its manifest also as `latest`: https://github.com/opencontainers/image-spec. */
-async function imageContents(): Promise<ReadonlyMap<string, Content>> {
+async function imageContents(architecture: string): Promise<ReadonlyMap<string, Content>> {
   await using folder = await temporaryFolder();
   const tar = await readFile(await busyboxTar(folder.path));
   const prefix = "application/vnd.docker";
@@ -76,7 +76,7 @@ async function imageContents(): Promise<ReadonlyMap<string, Content>> {
   const config = {
     type: `${prefix}.container.image.v1+json`,
     body: json({
-      architecture: "amd64",
+      architecture,
       os: "linux",
       config: { Cmd: ["/bin/sh"] },
       rootfs: { type: "layers", diff_ids: [digestOf(tar)] },

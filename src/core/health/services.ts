@@ -2,10 +2,11 @@ import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { crashLoopOf } from "../../swarm/tasks/crash-loop.ts";
 import type { Ending } from "../../swarm/tasks/endings.ts";
-import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
+import { hasEnded, type Obstacle, type TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { isShort, type Judged, unclearText, whyOverrun } from "../../swarm/tasks/judge.ts";
 import { listingTimeMs } from "../../swarm/tasks/listing-time.ts";
-import { isOpen } from "../../swarm/tasks/placement.ts";
+import { roomFixFor, whyNoNode } from "../../swarm/tasks/no-node.ts";
+import { fits, isOpen } from "../../swarm/tasks/placement.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { messageOf } from "../../util/errors.ts";
 import { belt, type Command, type Finding, problem, unknown, warning } from "../../util/finding.ts";
@@ -17,6 +18,7 @@ import { machinesIn, type Observed } from "../observe/observed.ts";
 import { readingDeadlineMs } from "../observe/query-swarm.ts";
 import { readOnce } from "../observe/shared-reads.ts";
 import { lostDataLabel } from "../plan/owned-labels.ts";
+import { obstaclesOf, suspectsAmong } from "./obstacles.ts";
 
 /** The swarm's services, and the tasks that they were judged by. */
 export interface ServicesStatus {
@@ -64,7 +66,7 @@ export async function servicesStatus(
 /** From how many failures in a row on a replica is reported to be in a crash loop. */
 const loopFailures = 3;
 
-/** What is wrong with the services. Only a crash loop takes another request. */
+/** What is wrong with the services. Only a crash loop, or a task that does not start, takes more requests. */
 export async function serviceFindings(
   context: SwarmContext,
   { observed, services: { judged, tasks, error } }: { readonly observed: Observed; readonly services: ServicesStatus },
@@ -73,15 +75,19 @@ export async function serviceFindings(
   if (error !== undefined)
     return [unknown("services.unknown", "services", `the state of the services is unknown: ${error}`, belt("status"))];
   const nowMs = observed.leaderNowMs ?? context.deps.clock.now();
+  const unwell = judged.filter(({ state, service }) => state !== "done" && !service.goal.haltedBy);
+  const obstacles =
+    unwell.length > 0 ? await obstaclesByService(context, { observed, unwell, tasks, nowMs }, signal) : undefined;
+  const findingsFor = (one: Judged) => findingsOf(one, observed, obstacles?.get(one.service.id));
   // A task that ends with 0 and is started again is how many run a periodic job.
   const loops = judged.map((one) =>
     crashLoopOf(one, tasks.get(one.service.id) ?? [], nowMs).filter(({ state }) => state === "failed"),
   );
-  if (loops.every(({ length }) => length < loopFailures)) return judged.flatMap((one) => findingsOf(one, observed));
+  if (loops.every(({ length }) => length < loopFailures)) return judged.flatMap(findingsFor);
   const changeBefore = await (await import("./last-change.ts")).lastChanges(context, observed, signal);
   return judged.flatMap((one, index) => {
-    const [{ name, goal }, loop = [], found] = [one.service, loops[index], findingsOf(one, observed)];
-    if (!loop[0] || loop.length < loopFailures || goal.isJob) return found;
+    const [{ name, goal }, loop = [], found] = [one.service, loops[index], findingsFor(one)];
+    if (!loop[0] || loop.length < loopFailures || goal.isJob || found[0]?.cause) return found;
     const change = changeBefore(name, loop[0]);
     const since = change === undefined ? "" : `; belt's last change before that: ${visibleLine(change)}`;
     if (found[0]) return { ...found[0], message: `${found[0].message}; it is in a crash loop${since}` };
@@ -91,18 +97,69 @@ export async function serviceFindings(
   });
 }
 
+/** The first obstacle of each service, by its id. */
+async function obstaclesByService(
+  context: EngineContext,
+  {
+    observed,
+    unwell,
+    tasks,
+    nowMs,
+  }: Pick<ServicesStatus, "tasks"> & {
+    readonly observed: Observed;
+    readonly unwell: readonly Judged[];
+    readonly nowMs: number;
+  },
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, Obstacle>> {
+  const current = unwell.flatMap((one) =>
+    (tasks.get(one.service.id) ?? []).filter(
+      (task) => !hasEnded(task) || (isShort(one) && task === one.culprit && task.error === one.reason),
+    ),
+  );
+  const suspects = suspectsAmong(current, ({ updatedMs }) => nowMs - updatedMs);
+  const found = await obstaclesOf(context, { observed, suspects }, signal);
+  return new Map(
+    suspects.toReversed().flatMap(({ task }) => {
+      const obstacle = found.get(task.id);
+      return obstacle?.fix ? [[task.serviceId, obstacle] as const] : [];
+    }),
+  );
+}
+
+/** A task that waits for the one before it gets that one's room. */
+function lackOfRoom({ state, culprit, service }: Judged, nodes: readonly SwarmNode[]): Obstacle | undefined {
+  if (state !== "unplaced" || !culprit || culprit.desiredState === "ready") return undefined;
+  // The scheduler also counts full nodes that the constraints exclude.
+  if (!nodes.some((node) => isOpen(node) && service.constraints.every((one) => fits(one, node)))) return undefined;
+  const fix = roomFixFor(culprit.error);
+  return fix ? { why: visibleLine(`no node fits: ${whyNoNode(culprit.error, service, nodes)}`), fix } : undefined;
+}
+
 const vxlanExists = "error creating vxlan interface: file exists";
 
 /** A working overlay has its link in a network namespace of its own, so those on the host are leftovers. */
 const removeVxlans = "ls /sys/class/net | grep ^vx-0 | xargs -rn1 ip link delete";
 
-function findingsOf(judged: Judged, { nodes = [] }: Observed): readonly Finding[] {
+function findingsOf(
+  judged: Judged,
+  { nodes = [] }: Observed,
+  obstacle = lackOfRoom(judged, nodes),
+): readonly Finding[] {
   const { service, ready, desired, reason, unclear, down, culprit } = judged;
   const { name } = service;
   const details = belt("docker service ps --no-trunc", name);
   if (judged.state === "overrun") {
     const fix = belt("docker service rm", name);
     return [problem("services.overrun", name, visibleLine(`service ${name}: ${whyOverrun}`), fix)];
+  }
+  if (obstacle) {
+    const { why: cause, fix: advice } = obstacle;
+    const fix = typeof advice === "string" ? details.explained(`${advice} To see its tasks: `) : advice;
+    const found = isShort(judged)
+      ? problem("services.short", name, `service ${visibleLine(name)} runs ${ready} of ${desired} tasks: ${cause}`, fix)
+      : warning("services.stalled", name, `a new task of service ${visibleLine(name)} is waiting: ${cause}`, fix);
+    return [{ ...found, cause }];
   }
   if (!isShort(judged))
     return unclear.length > 0 ? [unknown("services.unclear", name, visibleLine(unclearText(name)), details)] : [];

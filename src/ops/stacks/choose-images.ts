@@ -1,9 +1,8 @@
-import { z } from "zod";
 import { emit, type LiveCluster } from "../../core/context.ts";
 import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
-import { text } from "../../swarm/api/values.ts";
 import { type Platform, platformsText, runningOn } from "../../swarm/image-reference.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
+import { nodePlatforms } from "../../swarm/tasks/platforms.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
 
@@ -68,27 +67,11 @@ export async function referencesToPush(
   return chosen;
 }
 
-/** Nodes report their processors as `uname -m` does. */
-const goNames: Readonly<Record<string, string>> = {
-  x86_64: "amd64",
-  aarch64: "arm64",
-  i686: "386",
-  armv6l: "arm",
-  armv7l: "arm",
-};
-
-const nodeSchema = z.object({
-  ID: z.string(),
-  Description: z.object({ Platform: z.object({ OS: text, Architecture: text }).nullish() }).nullish(),
-});
-
 /** The platforms of belt's machines that take tasks, without repeats. */
 async function platformsOfNodes(managers: OpenSwarm, signal: AbortSignal): Promise<readonly Platform[]> {
   const open = new Set(managers.observed.machines.flatMap(({ node }) => (node && isOpen(node) ? [node.id] : [])));
-  const nodes = await managers.calls.list("/nodes", nodeSchema, signal);
-  const platforms = nodes.flatMap(({ ID, Description }) => {
-    const { OS: os = "", Architecture: own = "" } = Description?.Platform ?? {};
-    return open.has(ID) && own !== "" ? [[`${os}/${own}`, { os, architecture: goNames[own] ?? own }] as const] : [];
-  });
+  const platforms = [...(await nodePlatforms(managers.calls, signal))].flatMap(([id, one]) =>
+    open.has(id) ? [[platformsText([one]), one] as const] : [],
+  );
   return [...new Map(platforms).values()];
 }

@@ -1,4 +1,5 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
+import { awaitsHealth, obstaclesOf, type Suspect, suspectsAmong } from "../../core/health/obstacles.ts";
 import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import type { Held } from "../../core/run/under-lock.ts";
 import { goalOf } from "../../swarm/api/goal.ts";
@@ -9,17 +10,19 @@ import { machineNameOf } from "../../swarm/machine-name.ts";
 import type { LiveService } from "../../swarm/stacks/live.ts";
 import { container, isJob, isMigration, modeOf, nameOf, replicasOf, valueAt } from "../../swarm/stacks/spec.ts";
 import { steadyMs } from "../../swarm/tasks/crash-loop.ts";
+import { hasEnded, type Obstacle } from "../../swarm/tasks/evidence.ts";
 import { unclearText, type Verdict, whyOverrun } from "../../swarm/tasks/judge.ts";
+import { roomFixFor } from "../../swarm/tasks/no-node.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
 import { forAll } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
 import { credentialsIn, hidingCredentials } from "../../util/credentials.ts";
-import { BeltError } from "../../util/errors.ts";
+import { type Fix, findingLine, refusal } from "../../util/finding.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { noteEndings } from "../drain/note-endings.ts";
 import { explainTask } from "../tasks/explain.ts";
-import { postMortem } from "../tasks/post-mortem.ts";
+import { type PostMortem, postMortem } from "../tasks/post-mortem.ts";
 import { differences, fieldChanges, isRunTime } from "./differences.ts";
 import { mayGrowFor } from "./growth.ts";
 import { retryOf, setSlots } from "./run-migration.ts";
@@ -52,8 +55,8 @@ export const defaultTimeoutMs = 600_000;
 
 /** The orchestrator replaces a task a moment after it has ended. */
 const stuckMs = 2000;
-/** How long a task may be on its way without an error before that is worth a word. */
-const stalledMs = 60_000;
+/** How long an answer about the same waiting tasks stands. */
+const answerMs = 30_000;
 const logLines = 10;
 
 /** One service over time. */
@@ -67,8 +70,9 @@ class Course {
   culprit: TaskDetails | undefined;
   /** The task to explain if none of this deploy has failed. */
   laggard: TaskDetails | undefined;
-  /** Whether a task has long been on its way on its node, without an error. */
-  isStalled = false;
+  /** Its tasks that are worth a closer look, and the first of them for which that has found something. */
+  suspects: readonly Suspect[] = [];
+  obstacle: (Obstacle & { readonly task: TaskDetails }) | undefined;
   /** Whether a watcher is expected to add a machine for it. */
   awaitsGrowth = false;
   /** The number of slots that a migration needs now, for another try. */
@@ -82,8 +86,9 @@ class Course {
   readonly #knownFailures = new Set<string>();
   /** The ids of the tasks that its update is to replace. */
   readonly old: readonly string[];
-  /** When each task was first seen on its way. */
-  readonly #comingMs = new Map<string, number>();
+  /** When each task was first seen in each of its states. */
+  readonly #seenMs = new Map<string, number>();
+  #blockedMs: number | undefined;
   #firstSpec: RawObject | undefined;
   #same = { as: "", sinceMs: 0 };
   #troubledMs: number | undefined;
@@ -110,7 +115,9 @@ class Course {
     if (!service || !verdict) return this.#fail(`someone removed the service ${when}`);
     [this.service, this.verdict, this.slotsDue] = [service, verdict, undefined];
     if (verdict.state === "overrun") return this.#fail("");
-    this.#seeComing(tasks.get(service.id) ?? [], nowMs);
+    this.#seeComing(tasks.get(service.id) ?? []);
+    // Why a task had no node says nothing once it has one.
+    if (this.culprit?.state === "pending") this.culprit = undefined;
     const fresh = verdict.failures.filter(({ id }) => !this.#knownFailures.has(id));
     for (const { id } of fresh) this.#knownFailures.add(id);
     const as = `${verdict.state} ${verdict.good.map(({ id }) => id).join()}`;
@@ -170,7 +177,7 @@ class Course {
   }
 
   /** The swarm keeps the failed tasks of earlier releases, which say nothing about this one. */
-  #seeComing(tasks: readonly TaskDetails[], nowMs: number): void {
+  #seeComing(tasks: readonly TaskDetails[]): void {
     const isOwn = ({ id }: TaskDetails): boolean => !this.old.includes(id);
     const coming = tasks
       .filter(isOwn)
@@ -178,12 +185,38 @@ class Course {
     const { culprit, down = [] } = this.verdict ?? {};
     const current = culprit && !this.verdict?.failures.includes(culprit) ? [culprit] : [];
     this.laggard = [...current, ...down, ...coming].find(isOwn);
-    const waiting = coming.filter(
-      (task) =>
-        task.error === "" && /assigned|accepted|preparing|starting/.test(task.state) && !awaitsHealth(task, this.#spec),
-    );
-    for (const { id } of waiting) if (!this.#comingMs.has(id)) this.#comingMs.set(id, nowMs);
-    this.isStalled = waiting.some(({ id }) => nowMs - (this.#comingMs.get(id) ?? nowMs) >= stalledMs);
+  }
+
+  /** Picks the suspects among its living tasks and this deploy's last failure. */
+  suspect({ tasks }: Sample, nowMs: number): void {
+    const ageMs = ({ id, state, isEnding }: TaskDetails): number => {
+      const key = `${id} ${state} ${isEnding}`;
+      if (!this.#seenMs.has(key)) this.#seenMs.set(key, nowMs);
+      return nowMs - (this.#seenMs.get(key) ?? nowMs);
+    };
+    // A slow task must not hide the one for which the service has failed.
+    const isDecided = this.culprit !== undefined && (this.state === "failed" || this.fate !== "");
+    const isOwn = (task: TaskDetails): boolean =>
+      task.id === this.culprit?.id ||
+      (!hasEnded(task) && (task.isEnding || !(isDecided || this.old.includes(task.id))));
+    this.suspects = suspectsAmong((tasks.get(this.service?.id ?? "") ?? []).filter(isOwn), ageMs);
+    if (this.suspects.length === 0) [this.obstacle, this.#blockedMs] = [undefined, undefined];
+  }
+
+  /** Takes what was found about the suspects. Fails if it is found twice that waiting cannot help. */
+  learn(found: ReadonlyMap<string, Obstacle>, nowMs: number, calmMs: number): void {
+    [this.obstacle] = this.suspects.flatMap(({ task }) => {
+      const obstacle = found.get(task.id);
+      return obstacle ? { ...obstacle, task } : [];
+    });
+    this.#blockedMs = this.obstacle?.isLasting && !this.fate ? (this.#blockedMs ?? nowMs) : undefined;
+    if (this.#blockedMs === undefined || isSettled(this.verdict)) return;
+    if (nowMs - Math.max(this.#blockedMs, calmMs) >= (this.#awaited.graceMs ?? stuckMs)) this.#fail("");
+  }
+
+  /** What mends it, if that is known. */
+  get fix(): Fix | undefined {
+    return this.obstacle ? this.obstacle.fix : roomFixFor(this.culprit?.error ?? "");
   }
 
   /** The fields that differ from the first look. Scaling and restarts only get a remark. */
@@ -215,11 +248,17 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
   const sampleStack = sampler(context, managers, scope, awaited.before.found);
   const replaced = new Set(courses.flatMap(({ old }) => old));
   const unfinished = new Map(written);
-  const noted = new Set<Course>();
+  const noted = new Set<string>();
   let [calmMs, nodesMs] = [clock.elapsed(), clock.elapsed()];
   let { nodes } = managers.observed;
   let sample = awaited.before;
-  let hasToldStall = false;
+  let asked = { about: "", ms: Number.NEGATIVE_INFINITY };
+  const investigate = async (): Promise<void> => {
+    const suspects = courses.flatMap((course) => course.suspects);
+    const observed = { ...managers.observed, nodes };
+    const found = await obstaclesOf(context, { observed, suspects, calls: managers.calls }, signal);
+    for (const course of courses) course.learn(found, clock.elapsed(), calmMs);
+  };
   const what = (): string =>
     `tasks of ${open()
       .map(({ progress }) => progress)
@@ -237,24 +276,43 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
     for (const course of courses) {
       const told = course.remarks.size;
       course.see(sample, nowMs, calmMs);
+      course.suspect(sample, nowMs);
       for (const message of [...course.remarks].slice(told)) emit(context, { event: "note", message });
       const { work } = unfinished.get(course.name) ?? {};
       if (course.state === "steady" && work !== undefined && unfinished.delete(course.name))
         emit(context, { event: "work-finished", work, effect: "changed" });
     }
-    if (courses.some(({ state, verdict }) => state === "starting" && !isSettled(verdict))) calmMs = nowMs;
-    if (open().length === 0 || courses.some(({ state }) => state === "failed")) return true;
+    if (
+      courses.some(
+        ({ state, verdict, obstacle }) => state === "starting" && !isSettled(verdict) && !obstacle?.isLasting,
+      )
+    )
+      calmMs = nowMs;
+    const about = courses
+      .flatMap(({ suspects }) => suspects.map(({ task, kind }) => task.id + task.state + kind))
+      .join();
+    const isBlocked = courses.some(({ obstacle }) => obstacle?.isLasting);
+    const hasFailed = (): boolean => courses.some(({ state }) => state === "failed");
+    if (about === "") asked = { ...asked, about };
+    else if (hasFailed() || nowMs - asked.ms >= (isBlocked || about !== asked.about ? stuckMs : answerMs)) {
+      await investigate();
+      asked = { about, ms: clock.elapsed() };
+    }
+    if (open().length === 0 || hasFailed()) return true;
     for (const { name, slotsDue } of courses) if (slotsDue) await setSlots(managers, name, slotsDue, signal);
-    const stalled = courses.filter(({ isStalled }) => isStalled).map(({ name }) => name);
-    if (stalled.length > 0 && !hasToldStall) {
-      hasToldStall = true;
-      const message = `tasks of ${stalled.join(", ")} have not started for ${stalledMs / 1000} s, and report no error; to check the nodes and the network between them: belt doctor`;
+    if (about !== asked.about) return false;
+    // One note for each kind of trouble of a service.
+    const topicOf = ({ name, obstacle, state }: Course): string =>
+      `${name} ${typeof obstacle?.fix === "object" ? obstacle.fix.steps : (obstacle?.fix ?? state)}`;
+    const troubled = courses.filter(
+      (one) => (one.state === "troubled" || one.suspects.length > 0) && !noted.has(topicOf(one)),
+    );
+    for (const course of troubled) noted.add(topicOf(course));
+    const found = await explain(context, { ...awaited, courses: troubled, nodes, lines: 0 }, signal);
+    for (const [index, failure] of found.entries()) {
+      const message = findingLine({ what: sentenceOf(failure), fix: `${troubled[index]?.fix ?? ""}` });
       emit(context, { event: "note", message });
     }
-    const troubled = courses.filter((one) => one.state === "troubled" && !noted.has(one));
-    for (const course of troubled) noted.add(course);
-    for (const failure of await explain(context, { ...awaited, courses: troubled, nodes, lines: 0 }, signal))
-      emit(context, { event: "note", message: sentenceOf(failure) });
     return false;
   });
   const isOver = await (awaited.aside?.(waiting) ?? waiting);
@@ -273,7 +331,7 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
     const verdicts = new Map(courses.flatMap(({ name, verdict }) => (verdict ? [[name, verdict] as const] : [])));
     return await concludeSettled(context, awaited, verdicts, signal);
   }
-  const failed = open().filter(({ state }) => !isOver || state !== "starting");
+  const failed = open().filter(({ state, obstacle }) => !isOver || state !== "starting" || obstacle?.isLasting);
   const failures = await explain(context, { ...awaited, courses: failed, nodes, lines: logLines }, signal);
   for (const failure of failures) awaited.onFailure?.(failure);
   const lines = failures.map((failure, index) => [sentenceOf(failure), failed[index]?.fate].filter(Boolean).join("; "));
@@ -299,8 +357,10 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
     undone.map(({ name }) => name).filter((name) => written.has(name)),
     !isOver,
   );
-  throw new BeltError("stack.failed", [`${title} ${end}`, ...lines].join("\n"), {
-    hint: overrunHint(failed, managers) ?? `${growth}${images}${hint}`,
+  const overrun = overrunHint(failed, managers);
+  const fixes = overrun ? [] : failed.flatMap(({ fix }) => (fix ? `${fix}` : []));
+  throw refusal("stack.failed", [{ message: [`${title} ${end}`, ...lines].join("\n") }], {
+    after: [...fixes, overrun ?? `${growth}${images}${hint}`],
   });
 }
 
@@ -356,12 +416,6 @@ export async function concludeSettled(
   await noteEndings(context, { manager: managers, machines, found }, signal).catch(() => signal.throwIfAborted()); // without the note, later commands ask the node
 }
 
-/** A task with a health check stays `starting` until that passes. Only its node knows of a check that is in the image. */
-function awaitsHealth({ state, containerId }: TaskDetails, spec: RawObject): boolean {
-  const test = valueAt(spec, ...container, "Healthcheck", "Test");
-  return state === "starting" && containerId !== "" && Array.isArray(test) && /^CMD/.test(String(test[0]));
-}
-
 function sentenceOf({ task, machine, cause }: ServiceFailure): string {
   return `${task}${machine === undefined ? "" : ` on ${machine}`}: ${cause}`;
 }
@@ -379,12 +433,12 @@ async function explain(
 ): Promise<readonly ServiceFailure[]> {
   if (courses.length === 0) return [];
   const listed = await managers.services.list(signal);
-  return await forAll(courses, async ({ name, culprit, laggard, verdict, service: live, progress }) => {
+  return await forAll(courses, async ({ name, culprit, laggard, obstacle, verdict, service: live, progress }) => {
     const service = listed.find((one) => one.name === name);
     if (verdict?.state === "overrun")
       return { service: name, task: name, node: undefined, cause: whyOverrun, lastLines: [] };
     const isLate = !isSettled(verdict);
-    const task = culprit ?? (isLate ? laggard : undefined);
+    const task = obstacle?.task ?? culprit ?? (isLate ? laggard : undefined);
     if (!task || !service || !live) {
       // A global service that was just created has no tasks yet either.
       const isSuitable = (node: SwarmNode) => isOpen(node) && service?.constraints.every((one) => fits(one, node));
@@ -394,7 +448,10 @@ async function explain(
         : `${progress.slice(name.length + 1)} tasks run`;
       return { service: name, task: name, node: undefined, cause, lastLines: [] };
     }
-    const facts = await postMortem(context, { task, observed: managers.observed, lines }, signal);
+    const facts: PostMortem =
+      obstacle && !hasEnded(task)
+        ? { lastLines: [] }
+        : await postMortem(context, { task, observed: managers.observed, lines }, signal);
     const hide = hidingCredentials([...credentials, ...credentialsOf(live)]);
     const host = nodes.find(({ id }) => id === task.nodeId);
     const node = host?.hostname;
@@ -406,6 +463,7 @@ async function explain(
     const waits = isUnproven ? "it is waiting for its health check to pass" : `it is still ${task.state}`;
     const shutDown = live.oneShot ? "the swarm shut it down, so its work may be half done" : "it was shut down";
     const cause =
+      obstacle?.why ||
       explainTask(task, { service, nodes, container: facts }) ||
       (task.state === "complete" ? ended : task.isEnding ? shutDown : waits);
     const slot = service.isGlobal || modeOf(live.spec) === "GlobalJob" ? node : task.slot;

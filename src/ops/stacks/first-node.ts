@@ -1,24 +1,14 @@
-import { z } from "zod";
 import type { ClusterSpec } from "../../config/types.ts";
 import { mayKeepData } from "../../core/data/holdings.ts";
 import { mountsOf } from "../../core/data/mounts.ts";
 import { serviceOfSpec } from "../../swarm/api/services.ts";
-import { text } from "../../swarm/api/values.ts";
 import type { RawObject, SwarmNode, SwarmTask } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { listAt } from "../../swarm/stacks/spec.ts";
 import { roomOn } from "../../swarm/tasks/moving.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
+import { nodePlatforms, platformsIn } from "../../swarm/tasks/platforms.ts";
 import type { Comparing } from "./compare/compare.ts";
 import { askEach } from "./compare/disks.ts";
-
-const platformSchema = z.object({
-  ID: z.string(),
-  Description: z.object({ Platform: z.object({ Architecture: text }).nullish() }).nullish(),
-});
-
-/** The kernel's names of architectures, as images have them. */
-const architectures: Readonly<Record<string, string>> = { x86_64: "amd64", aarch64: "arm64" };
 
 /** Gives a function that ranks the nodes for services without data yet, and books them on the first. */
 export async function openPlacer(
@@ -29,19 +19,16 @@ export async function openPlacer(
   const [listed, running, platforms] = await Promise.all([
     managers.services.list(signal),
     managers.tasks.list(undefined, signal),
-    managers.calls.list("/nodes", platformSchema, signal),
+    nodePlatforms(managers.calls, signal),
   ]);
   const services = [...listed];
   const tasks: Pick<SwarmTask, "nodeId" | "serviceId">[] = running.filter(({ isEnding }) => !isEnding);
   const lasting = new Set(cluster.machines.map(({ name }) => name));
-  const architectureOf = new Map(
-    platforms.map(({ ID, Description }) => [ID, Description?.Platform?.Architecture ?? ""]),
-  );
   const runsImage = ({ id }: SwarmNode, spec: RawObject): boolean => {
-    const [own = "", offered] = [architectureOf.get(id), listAt(spec, "TaskTemplate", "Placement", "Platforms")];
+    const offered = platformsIn(spec);
     return (
       offered.length === 0 ||
-      offered.some(({ Architecture }) => [undefined, own, architectures[own]].some((one) => one === Architecture))
+      offered.some(({ architecture }) => ["", platforms.get(id)?.architecture].includes(architecture))
     );
   };
   return async (specs, fitting) => {

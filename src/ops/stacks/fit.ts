@@ -1,7 +1,7 @@
 import { type ClusterSpec, isNodeSpec } from "../../config/types.ts";
 import { tasklessWatchers } from "../../core/hosts/watcher-files.ts";
 import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
-import { roomIn, usualSize } from "../../core/plan/address-pools.ts";
+import { usualSize } from "../../core/plan/address-pools.ts";
 import { opensPort } from "../../core/plan/open-ports.ts";
 import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
 import { hostNameOf, machineNameOf } from "../../swarm/machine-name.ts";
@@ -13,13 +13,15 @@ import {
   nameOf,
   needsLabel,
   optionalReason,
-  referencesIn,
   replicasOf,
   valueAt,
 } from "../../swarm/stacks/spec.ts";
+import { resourcesText, roomFixes } from "../../swarm/tasks/no-node.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
 import { belt, type Command, type Finding, finding, warning } from "../../util/finding.ts";
 import { compressNames, subject } from "../../util/ranges/ranges.ts";
+import { crowdedNetworks } from "./compare/addresses.ts";
+import { runsForGood } from "./compare/room.ts";
 import { replacesTasks } from "./differences.ts";
 import type { StackPlan } from "./plan.ts";
 
@@ -36,7 +38,11 @@ export async function misfitsOf(
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
   const setting = { cluster, plan, nodes: managers.observed.nodes };
-  const own = plan.writes.flatMap((write) => [...unplaced(setting, write), ...closedPorts(setting, write.spec)]);
+  const own = plan.writes.flatMap((write) => [
+    ...unplaced(setting, write),
+    ...oversized(setting, write),
+    ...closedPorts(setting, write.spec),
+  ]);
   const expected = cluster.swarm.addressPools[0]?.size ?? usualSize;
   if (crowdedNetworks(setting, expected).length === 0) return own;
   // A large swarm has larger subnets than its file says.
@@ -123,22 +129,32 @@ function closedPorts({ cluster, plan, nodes }: Setting, spec: RawObject): readon
   return [warning("stack.port-closed", nameOf(spec), message, fix)];
 }
 
-/** Each task has an address in an overlay network, and so has each node with a task, and each service unless it uses `dnsrr`. */
-function crowdedNetworks({ plan, nodes }: Setting, subnetSize: number): readonly Finding[] {
-  const open = nodes.filter(isOpen);
-  return plan.creates.flatMap(({ kind, name, spec: network }) => {
-    if (kind !== "network" || listAt(network, "IPAM", "Config").length > 0) return [];
-    const users = plan.desired.services.filter((spec) =>
-      referencesIn(spec).some((one) => one.kind === kind && one.name === name),
+/** Finds a service whose tasks would not fit even on empty nodes. */
+function oversized(setting: Setting, { spec, changed }: StackPlan["writes"][number]): readonly Finding[] {
+  const [name, replicas] = [nameOf(spec), replicasOf(spec)];
+  const nodes = setting.nodes.filter((node) => node.availability !== "drain" && fitsOn(spec, node));
+  const isNews = changed.length === 0 || changed.some(({ path }) => /^Mode|\.(?:Resources|Placement)/.test(path));
+  if (!isNews || replicas === 0 || nodes.length === 0 || isExpected(setting, constraintsOf(spec))) return [];
+  const at = (...path: readonly string[]): number => Number(valueAt(spec, "TaskTemplate", ...path)) || 0;
+  const reserves = {
+    nanoCpus: at("Resources", "Reservations", "NanoCPUs"),
+    memoryBytes: at("Resources", "Reservations", "MemoryBytes"),
+  };
+  const most = replicas === undefined ? 1 : at("Placement", "MaxReplicas") || replicas;
+  const roomOn = ({ resources }: SwarmNode): number =>
+    Math.min(
+      most,
+      ...(["nanoCpus", "memoryBytes"] as const).map((kind) =>
+        resources?.[kind] && reserves[kind] ? Math.floor(resources[kind] / reserves[kind]) : most,
+      ),
     );
-    const counts = users.map((spec) => replicasOf(spec) ?? open.filter((node) => fitsOn(spec, node)).length);
-    const tasks = counts.reduce((sum, count) => sum + count, 0);
-    const virtual = users.filter((spec) => valueAt(spec, "EndpointSpec", "Mode") !== "dnsrr").length;
-    const needed = tasks + Math.min(tasks, open.length) + virtual;
-    if (needed <= roomIn(subnetSize)) return [];
-    const size = 32 - Math.ceil(Math.log2(needed + 3));
-    const message = `${name} needs about ${needed} addresses for its tasks and their nodes, and a /${subnetSize} has ${roomIn(subnetSize)}`;
-    const fix = `Give the network a free subnet in the stack file: ipam: { config: [{ subnet: ADDRESS/${size} }] }`;
-    return [warning("stack.network-full", name, message, fix)];
-  });
+  const room = nodes.reduce((sum, node) => sum + roomOn(node), 0);
+  const needed = runsForGood(spec) ? (replicas ?? nodes.length) : 1;
+  if (room >= needed) return [];
+  const [limit, fix] =
+    room === most * nodes.length
+      ? [`max_replicas_per_node: ${most}`, roomFixes["max replicas per node"]]
+      : [`a reservation of ${resourcesText(reserves)}`, roomFixes["insufficient resources"]];
+  const message = `${name} has ${limit}, so there is ${room === 0 ? "no room for a task" : `room for at most ${room} of its ${needed} tasks`} on ${compressNames(namesOf(nodes))}`;
+  return [finding(room === 0 ? "problem" : "warning", "placement.no-room", name, message, fix)];
 }

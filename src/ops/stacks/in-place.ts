@@ -6,7 +6,7 @@ import type { Outcome } from "../../state/result.ts";
 import { runLabel } from "../../swarm/api/goal.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { RawObject } from "../../swarm/engine.ts";
-import { type LiveService, listServices } from "../../swarm/stacks/live.ts";
+import { type LiveService, type LiveStack, listNetworks, listServices } from "../../swarm/stacks/live.ts";
 import {
   imageOf,
   isJob,
@@ -143,7 +143,10 @@ async function check(context: LiveCluster, request: Request, signal: AbortSignal
   const { change } = request;
   const names = namesIn(change);
   const managers = await openSwarm(context, signal);
-  const all = await listServices(managers.calls, {}, signal);
+  const [all, objects] = await Promise.all([
+    listServices(managers.calls, {}, signal),
+    listNetworks(managers.calls, signal),
+  ]);
   const known = all.map(({ name }) => name);
   const named = names.map((name) => {
     const service = all.find((one) => one.name === name);
@@ -154,7 +157,7 @@ async function check(context: LiveCluster, request: Request, signal: AbortSignal
   const { services = [], waiting = [] } = Object.groupBy(named, (one) => (waitOf(one) ? "waiting" : "services"));
   const before = await sampler(context, managers, names)(signal, Promise.resolve(services));
   const nodesOf = (name: string) => nodesRunning(before, managers.observed.nodes, name);
-  const plan = planOf(context, { change, services, all, nodesOf });
+  const plan = planOf(context, { change, services, all, objects, nodesOf });
   const comparing = { ...request, plan, managers, before, disks: new Disks(context, managers, signal) };
   const findings = await compareStack(context, comparing, signal);
   refuseFindings(names, findings, request);
@@ -205,8 +208,12 @@ function planOf(
     change,
     services,
     all,
+    objects,
     nodesOf,
-  }: Pick<Request, "change"> & Pick<StackPlan, "nodesOf"> & Record<"services" | "all", readonly LiveService[]>,
+  }: Pick<Request, "change"> &
+    Pick<StackPlan, "nodesOf"> &
+    Pick<LiveStack, "objects"> &
+    Record<"services" | "all", readonly LiveService[]>,
 ): StackPlan {
   const writes = services.flatMap((service) => {
     const spec = changedSpec(service, change);
@@ -227,7 +234,7 @@ function planOf(
       name: "",
       services: new Map(services.map((service) => [service.name, { ...service, asDeployed: service.spec }])),
       otherServices: all.filter((one) => !services.includes(one)),
-      objects: [],
+      objects,
       revisions: [],
       content: undefined,
     },

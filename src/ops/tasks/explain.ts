@@ -1,7 +1,6 @@
 import type { TaskDetails } from "../../swarm/api/task-details.ts";
 import type { SwarmNode, SwarmService } from "../../swarm/engine.ts";
-import { fits, isOpen } from "../../swarm/tasks/placement.ts";
-import { bytesText } from "../../util/text/bytes-text.ts";
+import { whyNoNode } from "../../swarm/tasks/no-node.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 
 /** What only the container's own engine knows. */
@@ -54,25 +53,6 @@ function fitsNowhere(error: string): boolean {
   return error.startsWith("no suitable node");
 }
 
-/** The scheduler counts nodes by the first filter that they fail: `no suitable node (insufficient resources on 2 nodes; …)`. */
-function whyNoNode(error: string, service: TaskSetting["service"], nodes: readonly SwarmNode[]): string {
-  const { constraints, reserves, hostPorts, maxPerNode } = service;
-  const open = nodes.filter(isOpen);
-  const unmet = constraints.find((one) => !open.some((node) => fits(one, node)));
-  if (open.length === 0) return "all nodes are down, drained or paused";
-  if (unmet !== undefined) return `no available node meets the constraint ${unmet}`;
-  const reserved = [
-    ...(reserves.nanoCpus > 0 ? [`${reserves.nanoCpus / 1e9} CPUs`] : []),
-    ...(reserves.memoryBytes > 0 ? [bytesText(reserves.memoryBytes)] : []),
-  ];
-  return error
-    .replace(/^no suitable node \((.*)\)$/, "$1")
-    .replace("insufficient resources", () => `no room for its reservation of ${reserved.join(" and ") || "resources"}`)
-    .replace("scheduling constraints not satisfied", () => `${constraints.join(", ")} is not met`)
-    .replace("host-mode port already in use", () => `port ${hostPorts.join(" or ")} is already in use`)
-    .replace("max replicas per node limit exceed", `max_replicas_per_node (${maxPerNode}) is reached`);
-}
-
 function whyFailed(error: string, image: string, container: ContainerFacts): string {
   if (container.isOutOfMemory) return "it ran out of memory, and was killed";
   if (/No such image|pull access denied|manifest unknown/i.test(error))
@@ -80,6 +60,8 @@ function whyFailed(error: string, image: string, container: ContainerFacts): str
   if (/unhealthy container/.test(error)) return whyUnhealthy(container);
   if (/port is already allocated|address already in use/.test(error))
     return `port ${/.*[\d\]]:(\d+)\b/.exec(error)?.[1] ?? "that it publishes"} is already in use on its node`;
+  if (error === "starting container failed: Address already in use")
+    return "another container on its node still had its network address, as can happen in a nearly full network; try again";
   const missing = /exec: "(.*?)": (?:executable file not found|stat .*no such file)/.exec(error)?.[1];
   if (missing !== undefined) return `its image has no command ${missing}`;
   const source = /bind source path does not exist: (.*)/.exec(error)?.[1];

@@ -1,4 +1,5 @@
 import type { EngineContext } from "../../core/context.ts";
+import { obstaclesOf, suspectsAmong } from "../../core/health/obstacles.ts";
 import { judgeServices } from "../../core/observe/judge-services.ts";
 import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import type { TaskPort } from "../../swarm/tasks/evidence.ts";
@@ -60,9 +61,12 @@ export async function explainedTasks(
   );
   const tasks = selected.filter((task) => all || current.has(task) || isById(task) || verdicts.has(task.id));
   const unclear = tasks.filter((task) => task.node?.status === "ready" && knowsMore(task));
-  const facts = await mapBounded(unclear, mostAtOnce, (task) =>
-    postMortem(context, { task, observed, lines: 0 }, signal),
-  );
+  const nowMs = observed.leaderNowMs ?? context.deps.clock.now();
+  const suspects = suspectsAmong(tasks, ({ updatedMs }) => nowMs - updatedMs);
+  const [facts, obstacles] = await Promise.all([
+    mapBounded(unclear, mostAtOnce, (task) => postMortem(context, { task, observed, lines: 0 }, signal)),
+    obstaclesOf(context, { observed, suspects, calls: swarm.calls }, signal),
+  ]);
   signal.throwIfAborted();
   const ports = await portsOf(swarm.calls, tasks, signal);
   const factsOf = new Map(unclear.map((task, index) => [task, facts[index]]));
@@ -77,7 +81,10 @@ export async function explainedTasks(
       node: task.nodeName || null,
       state: task.state,
       desiredState: task.desiredState,
-      reason: explain(task, { service: task.service, container }) || (verdicts.get(task.id) ?? null),
+      reason:
+        obstacles.get(task.id)?.why ||
+        explain(task, { service: task.service, container }) ||
+        (verdicts.get(task.id) ?? null),
       image: task.image,
       containerId: task.containerId || null,
       updatedAt: new Date(task.updatedMs).toISOString(),

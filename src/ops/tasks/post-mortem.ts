@@ -1,12 +1,11 @@
 import { z } from "zod";
-import { type EngineContext, reach } from "../../core/context.ts";
+import type { EngineContext } from "../../core/context.ts";
+import { askNode } from "../../core/health/obstacles.ts";
 import type { Observed } from "../../core/observe/observed.ts";
-import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { EngineCalls } from "../../swarm/api/calls.ts";
-import { framesOf } from "../../swarm/api/frames.ts";
 import type { TaskDetails } from "../../swarm/api/task-details.ts";
 import { text } from "../../swarm/api/values.ts";
-import { withDeadline } from "../../util/async/deadline.ts";
+import { lastLinesOf } from "../../swarm/tasks/last-lines.ts";
 import type { ContainerFacts } from "./explain.ts";
 
 /** What a task's node still knows of it. */
@@ -14,44 +13,22 @@ export interface PostMortem extends ContainerFacts {
   readonly lastLines: readonly string[];
 }
 
-/** How much of a log's end is kept, in characters. */
-const longestLog = 8192;
-
 /** Asks a task's node about its container, and for so many lines of its log. What cannot be asked is left out. */
 export async function postMortem(
   context: EngineContext,
   { task, observed, lines }: { readonly task: TaskDetails; readonly observed: Observed; readonly lines: number },
   signal: AbortSignal,
 ): Promise<PostMortem> {
-  const { machine } = observed.machines.find(({ node }) => node?.id === task.nodeId) ?? {};
-  if (!machine || task.containerId === "") return { lastLines: [] };
-  const ask = async (inner: AbortSignal): Promise<PostMortem> => {
-    const { calls } = await reach(context, machine, inner, readingDeadlineMs);
-    const at = `/containers/${encodeURIComponent(task.containerId)}`;
-    const [facts, log] = await Promise.all([
-      calls.get(`${at}/json`, schema, inner),
-      lines === 0 ? "" : readLog(calls, `${at}/logs?stdout=1&stderr=1&tail=${lines}`, task, inner).catch(() => ""), // its driver may keep none
+  const ask = async (calls: EngineCalls, inner: AbortSignal): Promise<PostMortem> => {
+    const [facts, lastLines] = await Promise.all([
+      calls.get(`/containers/${encodeURIComponent(task.containerId)}/json`, schema, inner),
+      lines === 0 ? [] : lastLinesOf(calls, task, lines, inner).catch(() => []), // its driver may keep none
     ]);
-    return { ...facts, lastLines: log.split(/\r?\n/).filter(Boolean) };
+    return { ...facts, lastLines };
   };
-  const late = { ms: 2 * readingDeadlineMs, what: `${machine.name} did not answer` };
-  return await withDeadline(late, context.deps.clock, signal, ask).catch(() => {
-    signal.throwIfAborted();
-    return { lastLines: [] };
-  });
-}
-
-async function readLog(
-  calls: EngineCalls,
-  path: string,
-  { hasTerminal }: TaskDetails,
-  signal: AbortSignal,
-): Promise<string> {
-  const { body } = await calls.open({ method: "GET", path }, signal);
-  let log = "";
-  for await (const piece of hasTerminal ? body : framesOf(body))
-    log = `${log}${hasTerminal ? piece : piece.data}`.slice(-longestLog);
-  return log;
+  return (
+    (task.containerId && (await askNode(context, { observed, nodeId: task.nodeId }, ask, signal))) || { lastLines: [] }
+  );
 }
 
 const schema = z

@@ -8,6 +8,7 @@ import type { Requests } from "../../swarm/api/calls.ts";
 import { listTasks, type TaskDetails } from "../../swarm/api/task-details.ts";
 import { filtered, labels } from "../../swarm/api/values.ts";
 import type { SwarmNode, SwarmService } from "../../swarm/engine.ts";
+import { hasEnded } from "../../swarm/tasks/evidence.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
@@ -25,15 +26,11 @@ export interface NamedTask extends TaskDetails {
 }
 
 const stackLabel = "com.docker.stack.namespace";
-const endedStates = new Set(["complete", "failed", "shutdown", "rejected", "orphaned", "remove"]);
 
 /** The most tasks that an error lists. */
 const maxListed = 12;
 
-/** Whether a task is over, for whatever reason. */
-export function hasEnded({ state }: Pick<TaskDetails, "state">): boolean {
-  return endedStates.has(state);
-}
+export { hasEnded };
 
 /**
  * The tasks, in any state, that match the names (all without names), sorted by name, then oldest first. A name is a service, a stack,

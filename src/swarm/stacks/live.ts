@@ -69,7 +69,7 @@ export async function readStack(
   const { calls } = manager;
   const [all, networks, secrets, configs] = await Promise.all([
     listServices(calls, {}, signal),
-    calls.list("/networks", networkSchema, signal),
+    listNetworks(calls, signal),
     calls.list("/secrets", storedSchema("secret"), signal),
     manager.configs.list(`${stackLabel}=${name}`, signal),
   ]);
@@ -138,6 +138,14 @@ export function listServices(
   signal: AbortSignal,
 ): Promise<readonly LiveService[]> {
   return calls.list(`/services${filtered(filters)}`, serviceSchema, signal, true);
+}
+
+/** The swarm's networks, and those that only the answering manager has. */
+export function listNetworks(
+  calls: Requests,
+  signal: AbortSignal,
+): Promise<readonly (LiveObject & { readonly scope: string; readonly settings: RawObject })[]> {
+  return calls.list("/networks", networkSchema, signal);
 }
 
 /** The service of this name. The engine's filter also matches the start of a name. */

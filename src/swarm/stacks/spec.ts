@@ -141,3 +141,8 @@ export function referencesIn(spec: RawObject): readonly Reference[] {
   });
   return found;
 }
+
+/** The subnets of a network, in CIDR notation. */
+export function subnetsOf(network: RawObject): readonly string[] {
+  return listAt(network, "IPAM", "Config").flatMap(({ Subnet }) => (Subnet ? String(Subnet) : []));
+}

@@ -1,3 +1,4 @@
+import type { Fix } from "../../util/finding.ts";
 import type { NodeId } from "../../util/names.ts";
 
 /** What a service's spec asks of its tasks. */
@@ -67,4 +68,21 @@ export interface TaskPort {
   readonly published: number;
   /** The port in the container. */
   readonly target: number;
+}
+
+const endedStates = new Set(["complete", "failed", "shutdown", "rejected", "orphaned", "remove"]);
+
+/** Whether a task is over, for whatever reason. */
+export function hasEnded({ state }: Pick<TaskDetails, "state">): boolean {
+  return endedStates.has(state);
+}
+
+/** What keeps a task from running. */
+export interface Obstacle {
+  /** A sentence without the task's name. */
+  readonly why: string;
+  /** Absent if it only takes time. */
+  readonly fix?: Fix | undefined;
+  /** Whether waiting cannot help. */
+  readonly isLasting?: boolean;
 }

@@ -123,8 +123,9 @@ function judge({ goal, tasks: all, nodes, endings, replaced }: Evidence): Verdic
   const lacking = slots.filter(
     ({ is, isRunning }) => (is === "busy" && !isRunning) || (is === "down" && down.length > 0),
   );
-  // A slot keeps its old failures, so only its last two tasks are asked: the current one, and the one that it replaces.
-  const recent = lacking.flatMap(({ slot, is }) => slot.slice(is === "down" ? -1 : -2)).sort((a, b) => a.atMs - b.atMs);
+  const recent = lacking
+    .flatMap(({ slot, is }) => (is === "down" ? slot.slice(-1) : lastTries(slot)))
+    .sort((a, b) => a.atMs - b.atMs);
   const latest = recent.at(-1);
   const isOverlooked = !isJob && !isGlobal && hasOverlooked(busy, goal, nodes);
   return {
@@ -146,6 +147,18 @@ function judge({ goal, tasks: all, nodes, endings, replaced }: Evidence): Verdic
       (latest && down.includes(latest) ? whyDown(latest) : whyWaiting(latest)),
   };
 }
+
+/** A slot's newest task, after the one whose failure it retries. Older failures, and those of another image, say nothing about it. */
+function lastTries(slot: readonly TaskDetails[]): readonly TaskDetails[] {
+  const [before, last] = [slot.at(-2), slot.at(-1)];
+  if (!before || !last) return slot;
+  const isPast =
+    !/failed|rejected/.test(before.state) || before.image !== last.image || last.atMs - before.updatedMs > retriedMs;
+  return before.isEnding && isPast ? [last] : [before, last];
+}
+
+/** The swarm creates a retry as soon as it hears of the failure, whatever the restart delay. */
+const retriedMs = 10_000;
 
 /** What the tasks of a service that replace each other have in common. */
 export function slotOf({ slot, nodeId }: TaskDetails): string {

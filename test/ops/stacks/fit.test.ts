@@ -28,7 +28,7 @@ function check(
   } = {},
 ) {
   const plan = {
-    live: { services: new Map() },
+    live: { services: new Map(), otherServices: [], objects: [] },
     desired: { services: [spec] },
     writes: [{ spec, changed }],
     creates,
@@ -135,7 +135,11 @@ it.each([
 it("a network for a task on each of 2,300 nodes needs more than a /20, or a subnet of its own", async () => {
   const nodes = Array.from({ length: 2300 }, (_, index) => node(`node${index}`));
   const within = (subnetSize: number, spec = {}) =>
-    check(service([], global), { nodes, subnetSize, creates: [{ kind: "network", name: "net", spec }] });
+    check(service([], global), {
+      nodes,
+      subnetSize,
+      creates: [{ kind: "network", name: "net", spec: { Name: "net", ...spec } }],
+    });
   expect(await within(20)).toMatchObject([
     { subject: "net", severity: "warning", fix: expect.stringContaining("ADDRESS/19") },
   ]);

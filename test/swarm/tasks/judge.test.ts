@@ -88,6 +88,10 @@ describe("the verdict", () => {
     expect(judged(spec, lines, update)).toMatchObject({ state, ready: 1 });
   });
 
+  it("does not blame a new task for the port that its predecessor waited for", () => {
+    expect(judged({}, ["1 shutdown pending port in use", "1 running starting"]).reason).toBe("its task is starting");
+  });
+
   it("gives the error of the task before the one that waits", () => {
     expect(judged({}, ["1 shutdown failed old", "1 shutdown failed new", "1 ready ready"]).reason).toBe("new");
   });

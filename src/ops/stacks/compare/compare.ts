@@ -16,6 +16,8 @@ import { errorOf, ofExisting } from "./finding.ts";
 import { updateGap } from "./gaps.ts";
 import { missingImages } from "./images.ts";
 import { compareNetworks } from "./networks.ts";
+import { foreignImages } from "./platforms.ts";
+import { misplacedLabels } from "./proxy-labels.ts";
 import { takenHostPorts, unappliedPlacement } from "./room.ts";
 import { compareStored } from "./stored.ts";
 import { subjectsOf } from "./subject.ts";
@@ -47,7 +49,7 @@ export async function compareStack(
   const mayMove = comparing.allowDataLoss === true || context.spec.drain.localVolumes === "move";
   const tasksOf = (name: string) => before.tasks.get(plan.live.services.get(name)?.id ?? "") ?? [];
   const unguarded = context.spec.drain.localVolumes === "move" || plan.isInPlace;
-  const [unpinned, volumes, left, ports, misfits, images] = await Promise.all([
+  const [unpinned, volumes, left, ports, misfits, images, platforms] = await Promise.all([
     forAll(
       unguarded ? [] : subjects,
       async (one) => (await unpinnedData(one, { cluster: context.spec, nodes, disks, tasks: tasksOf(one.name) })) ?? [],
@@ -65,6 +67,7 @@ export async function compareStack(
     ),
     misfitsOf(context.spec, comparing, signal),
     missingImages(context, { plan, managers, subjects }, signal),
+    foreignImages(context, { plan, managers, subjects }, signal),
   ]);
   const placement = subjects.flatMap((subject) => {
     const running = tasksOf(subject.name).filter(
@@ -83,11 +86,12 @@ export async function compareStack(
       disks.unknown(),
     ],
     subjects.flatMap(updateGap),
+    misplacedLabels(plan),
     subjects.flatMap((subject) => idleBackupLabels(context.spec, subject)),
   ].flat();
   // Services that share a volume find the same.
   const findings = [...new Map(all.map((one) => [one.message, one])).values()];
-  return [...findings, ...misfits, ...images].map((one) => ({
+  return [...findings, ...misfits, ...images, ...platforms].map((one) => ({
     ...one,
     severity: errorOf(one) && isWaived(one, comparing) ? "warning" : one.severity,
     message: visibleLine(one.message),

@@ -12,7 +12,13 @@ import type { StackOptions } from "../types.ts";
 export const ofExisting: readonly FindingCode[] = ["stack.network-differs", "stack.volume-differs"];
 
 /** Findings about a service that gets no node or no image. Their messages begin with its name. */
-const ofFit: readonly FindingCode[] = ["placement.no-node", "placement.no-image"];
+const ofFit: readonly FindingCode[] = [
+  "placement.no-node",
+  "placement.no-image",
+
+  "placement.no-room",
+  "placement.platform",
+];
 
 /** The error with which a finding stops a deploy; `undefined` for a warning. */
 export function errorOf(found: Finding): ErrorCode | undefined {
@@ -43,7 +49,7 @@ export function refuseFindings(scope: Scope, findings: readonly Finding[], { onF
   const { before, after } = flagsFor(others);
   const wording = { separator: "\n", before: ["Nothing was changed.", ...before], after } as const;
   const [code] = others.map(errorOf);
-  if (code) throw refusal(code, others, wording);
+  if (code) throw refusal(code, [...new Set([...others, ...problems])], wording);
   if (problems.length === 0) return;
   for (const { subject: service, message } of problems)
     onFailure?.({ service, task: service, node: undefined, cause: message.replace(service, "it"), lastLines: [] });

@@ -1,6 +1,6 @@
 import type { RawObject } from "../../../swarm/engine.ts";
 import { objectOf } from "../../../swarm/stacks/live.ts";
-import { listAt, nameOf, referencesIn, stackLabel, valueAt } from "../../../swarm/stacks/spec.ts";
+import { nameOf, referencesIn, stackLabel, subnetsOf, valueAt } from "../../../swarm/stacks/spec.ts";
 import { objectAt } from "../../../swarm/tasks/previous-spec.ts";
 import { belt, type Finding, finding, problem, warning } from "../../../util/finding.ts";
 import { networksOverlap, parseIpv4Network } from "../../../util/net/ipv4-network.ts";
@@ -108,10 +108,6 @@ function leftOver({ live, content }: StackPlan): readonly Finding[] {
         belt("docker network rm", name).explained("To remove it after the deploy: "),
       ),
     );
-}
-
-function subnetsOf(network: RawObject): readonly string[] {
-  return listAt(network, "IPAM", "Config").flatMap(({ Subnet }) => (Subnet ? String(Subnet) : []));
 }
 
 function overlap(a: RawObject, b: RawObject): boolean {
