@@ -39,6 +39,7 @@ export type FindingCode =
   | `node.${"ghost" | "stranger" | "held"}`
   | "nodes.watcher-exposed"
   | `paths.${"closed" | "mtu"}`
+  | `placement.${"no-room" | "platform"}`
   | `placement.${"no-node" | "node-expected" | "drained-nodes" | "no-image" | "path-missing" | "port-taken"}`
   | `placement.${"port-held" | "not-applied"}`
   | `port.${"unreachable" | "blocked" | "refused"}`
@@ -46,14 +47,14 @@ export type FindingCode =
   | `quorum.${"failed" | "rotation-stuck"}`
   | `requirement.${"provider" | "unseen-machines" | "swarm" | "masked-unit"}`
   | `resources.${"billed" | "caveat"}`
-  | `services.${"short" | "not-scheduled" | "overrun" | "unclear" | "crash-loop" | "left-data"}`
+  | `services.${"short" | "not-scheduled" | "stalled" | "overrun" | "unclear" | "crash-loop" | "left-data"}`
   | `services.${"split-data" | "unpinned"}`
   | `data.${"unpinned" | "several-copies"}`
   | `access.${"ended" | "keys" | "unconfirmed" | "unread"}`
   | `ssh.${"key-added" | "key-removed"}`
   | `stack.${"network-differs" | "volume-differs" | "network-name-taken" | "network-driver" | "subnet-overlap"}`
   | `stack.${"network-full" | "network-unused" | "content-differs" | "content-unknown" | "content-not-shared"}`
-  | `stack.${"volume-missing" | "port-closed" | "update-paused" | "update-gap" | "backup-label"}`
+  | `stack.${"volume-missing" | "port-closed" | "update-paused" | "update-gap" | "backup-label" | "proxy-labels"}`
   | "sudo.refused"
   | `file.${"reverts" | "no-effect"}`
   | `swarm.${"external-ca" | "small-ingress"}`

@@ -1,7 +1,7 @@
 import type { Placements } from "../../core/data/homes.ts";
 import { movedFindings } from "../../core/data/twins.ts";
 import { digest } from "../../util/digest.ts";
-import { type FindingReport, findingLine } from "../../util/finding.ts";
+import { belt, type FindingReport, findingLine } from "../../util/finding.ts";
 import type { Condition } from "../doctor/condition.ts";
 import { subjectOf, type Wrong, withFindings } from "./alerts.ts";
 import type { Decision } from "./decide.ts";
@@ -40,7 +40,9 @@ const keyedBySubject: readonly unknown[] = [
   "host.reboot-due",
 ];
 
-function keyOf({ name, code, subject, fix, machines }: Condition): string {
+function keyOf({ name, code, subject, service, cause, fix: own, machines }: Condition): string {
+  // A service keeps its alert when the cause is found.
+  const fix = service && cause ? `${belt("docker service ps --no-trunc", service)}` : own;
   return `${name} ${digest(keyedBySubject.includes(code) ? [code, subject] : [fix, machines])}`;
 }
 
