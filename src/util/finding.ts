@@ -161,6 +161,8 @@ export interface FindingReport extends Classified, Diagnosis {
   readonly what: string;
   /** One way to fix it, or the next step; absent if there is nothing to do. */
   readonly fix?: string;
+  /** For a check of this host that only one provider needs: its name, and whether the clusters here all do without it. */
+  readonly provider?: { readonly name: string; readonly unused: boolean };
 }
 
 /** The public form of a finding. */

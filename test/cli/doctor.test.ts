@@ -135,7 +135,18 @@ describe("belt doctor", () => {
     const library = { ...noCluster, checkHost: () => findings(bare, "ssh") };
     const run = await belt(["doctor"], { library });
     expect(run.code).toBe(0);
-    expect(run.stdout).toMatch(/^advice +packages .*\(matters only for local machines; no cluster here has any\)$/m);
+    expect(run.stdout).not.toMatch(/packages|module|memory/);
+    expect(JSON.parse((await belt(["doctor", "--json"], { library })).stdout).findings).toContainEqual(
+      expect.objectContaining({ check: "packages", state: "advice", provider: { name: "local", unused: true } }),
+    );
+  });
+
+  test("beside a local cluster, one of existing hosts shows only those local checks that decide the exit code", async () => {
+    const cluster = fakeCluster({ spec: { ...fakeCluster().spec, provider: "ssh", machines: [] } });
+    const library = { ...libraryOf(cluster), checkHost: () => findings({ ...good, uid: 1000 }, "ssh", "local") };
+    const { stdout } = await belt(["doctor"], { library });
+    expect(stdout).toMatch(/^problem +root/m);
+    expect(stdout).not.toMatch(/packages|module|memory/);
   });
 
   test("names the package of modprobe where that is missing", async () => {

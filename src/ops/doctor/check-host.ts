@@ -15,13 +15,14 @@ export async function checkHost(context: CheckContext): Promise<readonly Finding
   const providers = await context.providers().catch(() => new Set<string>());
   const usesNoLocalMachines = providers.size > 0 && !providers.has("local");
   const results = await mapBounded(checks, checks.length, (check) => check.look(context));
-  const findings = results.flatMap((result, index): readonly Finding[] => {
-    const check = checks[index];
-    if (check?.isLocal && usesNoLocalMachines && providers.has("docker")) return [];
-    if (result.status === "rejected") return [unknown("local.unknown", check?.title ?? "", messageOf(result.reason))];
-    return check?.isLocal && usesNoLocalMachines ? result.value.map(asAdvice) : result.value;
+  return results.flatMap((result, index): readonly FindingReport[] => {
+    const { title = "", provider: name } = checks[index] ?? {};
+    const unused = name === "local" && usesNoLocalMachines;
+    if (unused && providers.has("docker")) return [];
+    const report = (found: Finding) => ({ ...reportOf(found), ...(name && { provider: { name, unused } }) });
+    if (result.status === "rejected") return [report(unknown("local.unknown", title, messageOf(result.reason)))];
+    return (unused ? result.value.map(asAdvice) : result.value).map(report);
   });
-  return findings.map(reportOf);
 }
 
 /** Downgrades a finding about local machines to advice, for a host whose clusters all use other providers. */

@@ -19,7 +19,7 @@ export interface CheckContext {
 export interface Check {
   /** The name of the finding that is reported if `look` throws. */
   readonly title: string;
-  /** Set if the check matters only for the `local` provider. */
-  readonly isLocal?: true;
+  /** Set if the check matters only for this provider. */
+  readonly provider?: "docker" | "local";
   look(context: CheckContext): Promise<readonly Finding[]>;
 }

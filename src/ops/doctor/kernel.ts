@@ -19,7 +19,7 @@ const onDemand: ReadonlySet<string> = new Set(["esp4"]);
 /** What this host's kernel, which local machines share, supports for a swarm. */
 export const kernelCheck: Check = {
   title: "kernel",
-  isLocal: true,
+  provider: "local",
   look: async ({ host }) => {
     if (host.platform !== "linux") return [];
     const modules = await moduleStates(Object.keys(consequences), host);

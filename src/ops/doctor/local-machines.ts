@@ -20,7 +20,7 @@ const littleMemory = 1024 ** 3;
 /** Whether machines can be created on this host. */
 export const localMachinesCheck: Check = {
   title: "local machines",
-  isLocal: true,
+  provider: "local",
   look: async (context) => {
     const { platform, uid } = context.host;
     if (platform !== "linux") {

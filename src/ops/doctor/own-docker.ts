@@ -4,6 +4,7 @@ import type { Check } from "./check.ts";
 /** Whether machines can be created on the user's own engine, if they are to be. */
 export const ownDockerCheck: Check = {
   title: "Docker",
+  provider: "docker",
   look: async ({ providers, problemsOf }) => {
     if (!problemsOf || !(await providers()).has("docker")) return [];
     const problems = await problemsOf("docker");

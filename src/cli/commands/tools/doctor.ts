@@ -17,7 +17,7 @@ import { warningsOf } from "../../warnings.ts";
 export const doctor: CliCommand = {
   usage: "",
   details:
-    "Checks this host, and then tests the selected cluster from its machines: the swarm's ports in both directions, overlay traffic with full-size packets, service discovery, outbound connections of containers, clocks, disks, that a container starts, known faults of engines, and certificates that expire within 30 days. It also reports services with missing replicas, risks to the managers, and why belt up would refuse to run.\n\nIt needs no registry and no lock. It creates a temporary overlay network, a container on each node, and a file of 80 KiB on each manager to measure its disk, and removes them all again. If a manager's snapshot differs from the leader's, a temporary engine loads its state for a comparison.\n\nThe exit code is 1 if there is a problem, and 0 if there are only warnings or unknowns. The requirements of local machines count only if a cluster uses that provider.",
+    "Checks this host, and then tests the selected cluster from its machines: the swarm's ports in both directions, overlay traffic with full-size packets, service discovery, outbound connections of containers, clocks, disks, that a container starts, known faults of engines, and certificates that expire within 30 days. It also reports services with missing replicas, risks to the managers, and why belt up would refuse to run.\n\nIt needs no registry and no lock. It creates a temporary overlay network, a container on each node, and a file of 80 KiB on each manager to measure its disk, and removes them all again. If a manager's snapshot differs from the leader's, a temporary engine loads its state for a comparison.\n\nThe exit code is 1 if there is a problem, and 0 if there are only warnings or unknowns. The requirements of local machines are shown and count only if a cluster uses that provider.",
   examples: [
     ["belt doctor", "Each finding with the next command"],
     ["belt doctor --json", "The same for a script"],
@@ -25,18 +25,29 @@ export const doctor: CliCommand = {
   seeAlso: [["belt status", "For a quick check that starts no container"]],
   json: "document",
   run: async (_call, context) => {
-    const findings = [...(await context.library.checkHost()), ...(await checkCluster(context))];
+    const providers = new Set<string>();
+    const findings = [...(await context.library.checkHost()), ...(await checkCluster(context, providers))];
     const isHealthy = findings.every((finding) => finding.kind !== "problem");
+    // Scripts may look for any check, so JSON keeps them all.
+    const shown = findings.filter((finding) => concerns(finding, providers));
     if (context.globals.json) printJson(context, { healthy: isHealthy, findings: findings.map(asJson) });
-    else printText(context, report(findings, context.paint.stdout, context.io.columns));
+    else printText(context, report(shown, context.paint.stdout, context.io.columns));
     return isHealthy ? exitCodes.done : exitCodes.failed;
   },
 };
 
-/** The warnings about the cluster that is meant here; none if there is no cluster. */
-async function checkCluster(context: CliContext): Promise<readonly FindingReport[]> {
+/** Whether a finding matters to a cluster with these providers. A problem always does: it decides the exit code. */
+function concerns({ kind, provider }: FindingReport, providers: ReadonlySet<string>): boolean {
+  if (!provider || kind === "problem") return true;
+  return providers.size > 0 ? providers.has(provider.name) : !provider.unused;
+}
+
+/** The warnings about the cluster that is meant here; none if there is no cluster. Adds its providers to `providers`. */
+async function checkCluster(context: CliContext, providers: Set<string>): Promise<readonly FindingReport[]> {
   try {
     await using cluster = await openCluster(context, context.globals.json ? undefined : notesTo(context));
+    const { spec } = cluster;
+    for (const { provider } of spec.machines.length > 0 ? spec.machines : [spec]) providers.add(provider);
     const look = () => cluster.observe({ swarm: true }, context.signal);
     const first = await look();
     // On a slow computer, loading belt's own parts takes much of the first look's time.
