@@ -1,5 +1,6 @@
 import { newHost } from "../core/hosts/adopt/new-hosts.ts";
 import { type ProbeOptions, probeHosts } from "../core/hosts/adopt/probe-hosts.ts";
+import { reportWaiting } from "../core/sessions.ts";
 import type { Dependencies } from "../state/dependencies.ts";
 import { clusterFolder, type Home } from "../state/home/home.ts";
 import { openJournal } from "../state/journal/journal.ts";
@@ -19,11 +20,12 @@ export async function inspectHosts(
   deps: Dependencies,
   signal: AbortSignal,
 ): Promise<readonly InspectedHost[]> {
-  if (!of) return await probeHosts(names, { ...options, spec: undefined }, deps, signal);
+  const probing = { ...deps, onWaiting: reportWaiting(deps) };
+  if (!of) return await probeHosts(names, { ...options, spec: undefined }, probing, signal);
   const { cluster, home } = of;
   const { id, spec } = cluster;
   const journal = await openJournal(deps.store.journal(clusterFolder(home, spec.name).journal), deps.clock);
   const nodes = once(async () => (await cluster.observe({ swarm: true }, signal)).nodes);
   const planned: ProbeOptions["planned"] = (machine) => newHost({ id, spec, journal }, machine, nodes);
-  return await probeHosts(names, { ...options, spec, planned }, deps, signal);
+  return await probeHosts(names, { ...options, spec, planned }, probing, signal);
 }

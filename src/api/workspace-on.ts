@@ -94,11 +94,11 @@ export function workspaceOn(
       (await import("./check-restore.ts")).checkRestore(await home(), restore, await deps()),
     clusterOfBackup: async (restored) =>
       (await import("../ops/backup/cluster-of-backup.ts")).clusterOfBackup(await home(), restored, await deps()),
-    probeHosts: async (names, { description, jump, hostKeys = "strict" }, signal) => {
+    probeHosts: async (names, { description, jump, hostKeys = "strict", onEvent }, signal) => {
       const { inspectHosts } = await import("./inspect-hosts.ts");
       await using cluster = description && (await openDescribed(description));
       const of = cluster && { cluster, home: await home() };
-      return await inspectHosts(names, { jump, hostKeys, of }, await deps(), signal);
+      return await inspectHosts(names, { jump, hostKeys, of }, await deps(onEvent), signal);
     },
     hostsFile: async (from) => (await hosts()).hostsFile(from, await deps()),
     swarmFile: async (manager, options, signal) => (await hosts()).swarmFile(manager, options, await deps(), signal),

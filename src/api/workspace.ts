@@ -117,6 +117,8 @@ export interface ProbeHosts {
   readonly jump?: string | undefined;
   /** `accept-new` adds unknown host keys to the operator's known hosts. Default: `strict`. */
   readonly hostKeys?: "strict" | "accept-new";
+  /** Gets a `waiting` event for each host that is slow. */
+  readonly onEvent?: Emit;
 }
 
 /** One inspected host, or why it could not be inspected. */

@@ -53,7 +53,7 @@ const sameWaitMs = 1000;
 export function reportWaiting({ clock, emit }: Pick<Dependencies, "clock" | "emit">): OnWaiting {
   const reportedMs = new Map<string, number>();
   return (waiting) => {
-    const wait = `${waiting.machine} ${waiting.owes}`;
+    const wait = `${waiting.machine} ${waiting.owes} ${waiting.found}`;
     if (clock.elapsed() - (reportedMs.get(wait) ?? -Infinity) < sameWaitMs) return;
     reportedMs.set(wait, clock.elapsed());
     emit({ event: "waiting", at: clock.now(), ...waiting });

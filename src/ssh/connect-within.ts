@@ -1,7 +1,8 @@
 import { type Clock, noLongerNeeded } from "../util/async/clock.ts";
 import { sleepUntil } from "../util/async/deadline.ts";
 import { patienceAfter, waitLonger } from "../util/async/patience.ts";
-import { BeltError, isBeltError } from "../util/errors.ts";
+import { progressEveryMs } from "../util/async/wait.ts";
+import { BeltError, isBeltError, messageOf } from "../util/errors.ts";
 import type { Connect, Connection, Target } from "./connection.ts";
 import { handshakeLate } from "./failures.ts";
 import { isTurnedAway } from "./unreachable.ts";
@@ -22,7 +23,7 @@ export interface WaitOptions {
   readonly retryAuth?: boolean;
   /** Whether the host is known to run, so that it gets two tries, and more only at long intervals. By default it may be booting. */
   readonly isRunning?: boolean;
-  /** Called once for each step that the machine takes long for. */
+  /** Called once for each step that the machine takes long for, and for each reason why attempts keep failing. */
   readonly onWaiting?: OnWaiting;
   /** Told how much patience the machine calls for, in milliseconds: at its greeting, and again at the login. */
   readonly onAlive?: ((patienceMs: number) => void) | undefined;
@@ -78,6 +79,7 @@ export async function connectWithin(
       if (isRefused) refusals += 1;
       const nextMs = wait.isRunning ? pauseOfRunning(tries, rest) : bootingMs;
       if (nextMs === undefined) throw last;
+      progress.failed(last, nextMs);
       await wait.clock.sleep(Math.min(rest, nextMs * (0.75 + wait.random() / 2)), signal);
     }
   } finally {
@@ -138,6 +140,17 @@ class Progress {
     alive();
     isOpen = true;
     return connection;
+  }
+
+  /** Reports why an attempt failed, unless the wait is still short at the next one. */
+  failed(error: unknown, pauseMs: number): void {
+    const { clock, isRunning, onWaiting } = this.#wait;
+    const found = messageOf(error).replace(` ${waitLonger}`, "");
+    const quietMs = isRunning ? RUNNING_PAUSE_MS.long : progressEveryMs;
+    if (clock.now() + pauseMs - this.#began < quietMs || this.#reported.has(found)) return;
+    this.#reported.add(found);
+    const owes = this.#waitingFor ?? "accept an SSH login";
+    onWaiting?.({ machine: this.#target.name, owes, found, until: this.#began + this.limitMs });
   }
 
   /** The error for a machine that is still busy with the current attempt. */

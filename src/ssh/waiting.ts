@@ -5,6 +5,8 @@ export interface Waiting {
   readonly machine: string;
   /** The end of a sentence that begins with "has yet to", such as `finish the key exchange`. */
   readonly owes: string;
+  /** What was found so far, such as the error of the last attempt. */
+  readonly found?: string;
   /** The latest time at which belt gives up, in milliseconds since the epoch. */
   readonly until: number;
 }

@@ -67,6 +67,8 @@ export type BeltEvent =
       readonly at: number;
       readonly machine: MachineName;
       readonly owes: string;
+      /** What was found so far, such as the error of the last attempt. */
+      readonly found?: string;
       readonly until: number;
     }
   /** The progress of sending an image's layers to a machine; emitted every second, and at the end. */

@@ -11,7 +11,7 @@ export interface MachineProgress {
   readonly atWork?: { readonly phase: Phase; readonly since: number } | undefined;
   /** How each phase ended that it has begun; `begun` while it is in it. */
   readonly phases?: Readonly<Partial<Record<Phase, keyof PhaseCount>>>;
-  readonly waiting?: Pick<Event<"waiting">, "owes" | "until"> | undefined;
+  readonly waiting?: Pick<Event<"waiting">, "found" | "owes" | "until"> | undefined;
   readonly sending?: Pick<Event<"sending">, "image" | "sentBytes" | "totalBytes"> | undefined;
   readonly failure?: Pick<Event<"phase-failed">, "phase" | "code" | "message" | "hint">;
   readonly readyAt?: number;
@@ -84,14 +84,17 @@ export class Progress {
       case "phase-failed": {
         const { machine: name, phase, code, message, hint } = event;
         const failure = { phase, code, message, ...(hint === undefined ? {} : { hint }) };
-        this.#count({ name, atWork: undefined, failure }, phase, "failed");
+        this.#count({ name, atWork: undefined, waiting: undefined, failure }, phase, "failed");
         break;
       }
       case "machine-state":
         this.#change({ name: event.machine, state: event.state });
         break;
       case "waiting":
-        this.#change({ name: event.machine, waiting: { owes: event.owes, until: event.until } });
+        this.#change({
+          name: event.machine,
+          waiting: { owes: event.owes, until: event.until, ...(event.found && { found: event.found }) },
+        });
         break;
       case "sending": {
         const { machine: name, image, sentBytes, totalBytes } = event;

@@ -155,3 +155,14 @@ it.each([
   await clock.runUntil(connectWithin(connect, target, { ...waiting(clock), isRunning }, signal).catch(() => {}));
   expect(attempt.tries()).toBe(tries);
 });
+
+it.each([
+  [5000, []],
+  [60_000, ["nothing listens there"]],
+])("a wait of %i ms for a machine that refuses connections reports %j", async (ms, expected) => {
+  const clock = new FakeClock();
+  const heard = [];
+  const wait = { ...waiting(clock, ms), onWaiting: ({ found }) => heard.push(found) };
+  await clock.runUntil(connectWithin(() => Promise.reject(refused), target, wait, signal).catch(() => {}));
+  expect(heard).toEqual(expected);
+});

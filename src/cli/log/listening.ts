@@ -31,6 +31,8 @@ export function listening(library: Library, hear: Emit, named: (cluster: string)
       named(imported.name);
       return imported;
     },
+    probeHosts: (names, { onEvent = () => {}, ...options }, signal) =>
+      library.probeHosts(names, { ...options, onEvent: both(onEvent) }, signal),
     openImages: async (provider, emit = () => {}) => await library.openImages(provider, both(emit)),
   };
 }

@@ -3,6 +3,7 @@ import { type ClusterContext, emit, type SwarmChanger } from "../../core/context
 import { advertiseAddress, swarmAddresses } from "../../core/hosts/advertise.ts";
 import { requireRoom } from "../../core/hosts/disk-risks.ts";
 import type { HostFacts } from "../../core/hosts/inspect/facts.ts";
+import { runScript } from "../../core/hosts/steps/script.ts";
 import { restartEngine } from "../../core/hosts/swarm-state.ts";
 import { predecessorOf } from "../../core/observe/former-node.ts";
 import type { Leader } from "../../core/observe/leader.ts";
@@ -294,6 +295,7 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
         swarmId: state.swarmId,
         canRecover: entry.canRecover,
         isExpiredWorker: async () => (await expiredAs(context, session.machine, signal)) === "worker",
+        why: (inner) => joinProgress(entry, leader, inner),
         repair: begun || !entry.existed || wasRemoved(entry),
         clock: context.deps.clock,
         emit: context.deps.emit,
@@ -308,6 +310,17 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
       await removeFailedManager(session.engine, leader.managers, signal).catch(() => signal.throwIfAborted());
     throw error;
   }
+}
+
+/** How far a slow join has got, judging by the machine's connections to the manager. */
+async function joinProgress({ session }: Entry, { name, address }: Leader, signal: AbortSignal): Promise<string> {
+  const script = { title: "look at the join", text: 'ss -Htn dst "$1"', args: [address], readOnly: true };
+  const { output } = await runScript(session.connection, script, signal);
+  const manager = `${name} at ${address}`;
+  if (/^ESTAB/m.test(output)) return `it is connected to ${manager}, which has not admitted it`;
+  return /^SYN-SENT/m.test(output)
+    ? `its TCP connection to ${manager} gets no reply`
+    : `it must reach ${manager} over TCP`;
 }
 
 async function label(

@@ -1,4 +1,4 @@
-import { poll, type Waiter } from "../../util/async/wait.ts";
+import { poll, type Wait, type Waiter, withProgress } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { NodeId } from "../../util/names.ts";
 import type { Engine, JoinRequest, LocalSwarm, ManagerApi, SwarmNode } from "../engine.ts";
@@ -8,7 +8,7 @@ import { isMember } from "../members.ts";
 import { type Membership, membershipOf } from "./membership.ts";
 import { foreign, halfJoined } from "./trouble.ts";
 
-export interface SwarmJoin extends Waiter {
+export interface SwarmJoin extends Waiter, Pick<Wait, "why"> {
   /** The machine that joins. */
   readonly engine: Engine;
   readonly managers: ManagerApi;
@@ -91,13 +91,19 @@ async function finish(
   return await enter(join, signal);
 }
 
+/** How long an engine waits for its join before it goes on in the background, in milliseconds. */
+const engineWaitsMs = 20_000;
+
 async function enter(join: SwarmJoin, signal: AbortSignal): Promise<string> {
   const token = (await join.managers.swarm.inspect(signal))[`${join.role}Token`];
   const addresses = join.request.managers;
   for (const [index, address] of addresses.entries()) {
     const managers = [address, ...addresses.filter((other) => other !== address)];
     try {
-      await join.engine.swarm.join({ ...join.request, managers, token }, signal);
+      const wait = { ms: engineWaitsMs, what: `${join.engine.name} did not join the swarm`, why: join.why };
+      await withProgress(join, wait, signal, () =>
+        join.engine.swarm.join({ ...join.request, managers, token }, signal),
+      );
       const { swarm } = await join.engine.info(signal);
       return swarm.state === "active" && swarm.nodeId !== "" ? swarm.nodeId : await watchJoin(join, signal);
     } catch (error) {
@@ -120,7 +126,7 @@ export async function removeFailedManager(engine: Engine, manager: ManagerApi, s
       await manager.nodes.remove(node.id, true, signal);
 }
 
-export interface WatchedJoin extends Waiter {
+export interface WatchedJoin extends Waiter, Pick<Wait, "why"> {
   readonly engine: Engine;
   readonly managers: ManagerApi;
   readonly request: { readonly managers: readonly string[] };
@@ -140,9 +146,11 @@ export async function watchJoin(join: WatchedJoin, signal: AbortSignal): Promise
   let last: LocalSwarm | undefined;
   let cause: BeltError | undefined;
   const what = `${engine.name} did not join the swarm`;
-  const nodeId = await poll(join, { ms: deadlineMs, what }, signal, async () => {
+  const why = async (inner: AbortSignal) => cause?.message ?? (last?.error || (await join.why?.(inner)));
+  const nodeId = await poll(join, { ms: deadlineMs, what, why }, signal, async () => {
     try {
       last = (await engine.info(signal)).swarm;
+      cause = undefined;
       if (last.state === "error" || last.state === "inactive") throw gaveUp(join, last);
       return last.state === "active" ? (await nodeOf(join, last.nodeId, signal))?.id : undefined;
     } catch (error) {

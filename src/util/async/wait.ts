@@ -1,3 +1,4 @@
+import { messageOf } from "../errors.ts";
 import { type Clock, noLongerNeeded } from "./clock.ts";
 import { type Deadline, withDeadline } from "./deadline.ts";
 
@@ -7,8 +8,14 @@ export interface Waiter {
   readonly emit?: ((note: { event: "note"; at: number; message: string }) => void) | undefined;
 }
 
+/** What the progress notes of a wait say. */
+interface Explained extends Pick<Deadline, "ms" | "what"> {
+  /** Finds out why it takes so long. Called before each note, so a short wait costs nothing; its errors are ignored. */
+  readonly why?: ((signal: AbortSignal) => Promise<string | undefined>) | undefined;
+}
+
 /** A wait. Its `what` says what is still missing, such as "node1 did not join", in progress notes and in the error. */
-export interface Wait extends Deadline {
+export interface Wait extends Deadline, Explained {
   /** The pause between checks; by default it grows from 10 ms to 1 s. */
   readonly everyMs?: number | (() => number);
   /** The errors of a check that only mean "not yet"; by default, none. */
@@ -20,7 +27,10 @@ type Check<T> = (signal: AbortSignal) => Promise<T | undefined | false>;
 
 const growingPausesMs = [10, 20, 40, 80, 150, 250, 500];
 const longestPauseMs = 1000;
-const progressEveryMs = 8000;
+/** How long a wait is quiet before and between its notes, in milliseconds. */
+export const progressEveryMs = 8000;
+/** How long a note waits for its reason, in milliseconds. */
+const whyMs = 2000;
 
 /**
  * Repeats `check` until it finds something. The deadline also ends a check that hangs.
@@ -44,14 +54,18 @@ export function poll<T>(waiter: Waiter, wait: Wait, signal: AbortSignal, check: 
 
 function repeat<T>(waiter: Waiter, wait: Wait, endMs: number, signal: AbortSignal, check: Check<T>) {
   const { clock } = waiter;
-  return withProgress(waiter, wait, signal, async () => {
+  let setback: string | undefined;
+  const why = async (inner: AbortSignal) => setback ?? (await wait.why?.(inner));
+  return withProgress(waiter, { ms: wait.ms, what: wait.what, why }, signal, async () => {
     for (let round = 0; ; round += 1) {
       signal.throwIfAborted();
       try {
         const found = await check(signal);
         if (found !== undefined && found !== false) return found;
+        setback = undefined;
       } catch (error) {
         if (signal.aborted || !wait.retryIf?.(error)) throw error;
+        setback = messageOf(error);
       }
       const leftMs = endMs - clock.elapsed();
       if (leftMs <= 0) return undefined;
@@ -64,7 +78,7 @@ function repeat<T>(waiter: Waiter, wait: Wait, endMs: number, signal: AbortSigna
 /** Emits a note every 8 s while `work` runs, until the deadline. It does not end the work. */
 export async function withProgress<T>(
   { clock, emit }: Waiter,
-  { ms, what }: Pick<Deadline, "ms" | "what">,
+  { ms, what, why }: Explained,
   signal: AbortSignal,
   work: () => Promise<T>,
 ): Promise<T> {
@@ -74,9 +88,12 @@ export async function withProgress<T>(
   const report = async (): Promise<void> => {
     for (let waitedMs = progressEveryMs; waitedMs < ms; waitedMs += progressEveryMs) {
       await clock.sleep(progressEveryMs, over);
+      const asking = { ms: whyMs, what, isExact: true };
+      const found = why && (await withDeadline(asking, clock, over, why).catch(() => over.throwIfAborted()));
       const time = `${waitedMs / 1000} s of at most ${Math.round(ms / 1000)} s`;
       const missing = typeof what === "string" ? what : what(); // worded for the error at the deadline
-      const message = `still waiting (${time}): ${missing.replace(/\bdid not [^:;]*$/, "$& yet")}`;
+      const reason = found && !missing.includes(found) ? `: ${found}` : "";
+      const message = `still waiting (${time}): ${missing.replace(/\bdid not [^:;]*$/, "$& yet")}${reason}`;
       emit({ event: "note", at: clock.now(), message });
     }
   };

@@ -201,6 +201,16 @@ describe("live rows", () => {
     expect(rows.machineLines(21_000, 6)).toEqual(["node1  reach  20.0 s"]);
   });
 
+  test("what waits have found is shown while they last, and not among the closing notes", () => {
+    const rows = new Rows();
+    const message = "still waiting (8 s of at most 20 s): node2 did not join yet: no reply";
+    rows.apply({ event: "phase-started", at: 0, machine: "node1", phase: "reach" });
+    rows.apply({ event: "waiting", at: 8000, machine: "node1", owes: "answer", found: "no route", until: 20_000 });
+    rows.apply({ event: "note", at: 8000, message });
+    expect(rows.findings(9000, 2)).toEqual(["no route", message]);
+    expect([rows.findings(21_000, 2), rows.progress.notes.size]).toEqual([[], 0]);
+  });
+
   test("work of the whole cluster is named with the time it takes", () => {
     const rows = new Rows();
     rows.apply({ event: "work-started", at: 1000, work: "make the image debian-13" });

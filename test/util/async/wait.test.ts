@@ -54,3 +54,15 @@ test("poll checks a last time at the deadline, then gives undefined", async () =
   expect(await clock.runUntil(polled)).toBeUndefined();
   expect(times).toEqual([0, 20_000, 30_000]);
 });
+
+test.each([
+  ["the error that it retries", {}, () => Promise.reject(new Error("no leader")), ": no leader"],
+  ["the reason that it looks up", { why: async () => "no reply" }, async () => false, ": no reply"],
+  ["no reason if the look hangs", { why: () => new Promise(() => {}) }, async () => false, ""],
+])("the note of a wait has %s", async (_, more, check, reason) => {
+  const clock = new FakeClock();
+  const said = [];
+  const waiter = { clock, emit: ({ message }) => said.push(message) };
+  await clock.runUntil(poll(waiter, { ...wait, ...more, retryIf: () => true }, new AbortController().signal, check));
+  expect(said[0]).toBe(`still waiting (8 s of at most 30 s): node1 did not join yet${reason}`);
+});

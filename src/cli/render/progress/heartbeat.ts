@@ -24,7 +24,7 @@ export async function withHeartbeat(outer: CliContext, run: (context: CliContext
   const watched = (stream: Io["stdout"]): Io["stdout"] =>
     new Proxy(stream, {
       get: (target, key) => {
-        if (key === "write") lastOutput = clock.elapsed();
+        if (key === "write") [lastOutput, lastWait] = [clock.elapsed(), undefined];
         const value: unknown = Reflect.get(target, key);
         return typeof value === "function" ? value.bind(target) : value;
       },
@@ -79,14 +79,15 @@ export function isWaitNote({ message }: { readonly message: string }): boolean {
 /** What is under way: `for mg[1:2] at join; for node3 to let root in`. */
 function awaited(progress: Progress, nowMs: number): string {
   const doing = [...progress.machines.values()].flatMap(({ name, atWork, waiting }) => {
-    const what = waiting && waiting.until > nowMs ? `to ${waiting.owes}` : atWork && `at ${atWork.phase}`;
-    return what ? [{ name, what }] : [];
+    if (waiting && waiting.until > nowMs) return [{ name, what: `to ${waiting.owes}`, found: waiting.found }];
+    return atWork ? [{ name, what: `at ${atWork.phase}`, found: undefined }] : [];
   });
   const byWhat = [...Map.groupBy(doing, ({ what }) => what)];
   const large = isLarge(progress);
   const parts = byWhat.map(([what, some]) => {
     const names = some.map(({ name }) => name);
-    return `for ${briefNames(names, large)} ${what}`;
+    const found = some[0]?.found;
+    return `for ${briefNames(names, large)} ${what}${found ? `: ${found}` : ""}`;
   });
   const all = [...parts, ...progress.works.keys()];
   return (large ? firstLines(all) : all).join("; ") || "for the provider, a machine or the swarm";

@@ -1,5 +1,7 @@
 import { Listr, ListrDefaultRendererLogLevels, ListrLogger, type ListrTask, ProcessOutput, Spinner } from "listr2";
 import { type Phase, phases } from "../../../state/events.ts";
+import { withBriefNames } from "../many.ts";
+import { wrapText } from "../wrap.ts";
 import type { TerminalOptions } from "./renderer.ts";
 import type { Rows } from "./rows.ts";
 
@@ -69,7 +71,7 @@ function phaseRow(rows: Rows, phase: Phase, drawing: Drawing): ListrTask {
   };
 }
 
-function clusterRow(rows: Rows, { clock }: TerminalOptions, drawing: Drawing): ListrTask {
+function clusterRow(rows: Rows, { clock, drawn }: TerminalOptions, drawing: Drawing): ListrTask {
   return {
     title: rows.clusterTitle(clock.now()),
     rendererOptions: { outputBar: 1 },
@@ -77,7 +79,12 @@ function clusterRow(rows: Rows, { clock }: TerminalOptions, drawing: Drawing): L
       const draw = (): void => {
         const title = rows.clusterTitle(clock.now());
         if (title !== task.title) task.title = title;
-        task.output = rows.machineLines(clock.now(), namedMachines).join("\n");
+        // Wrapped, because the reason comes last, where a row is cut off.
+        const found = rows
+          .findings(clock.now(), 2)
+          .flatMap((text) => wrapText(withBriefNames(text), (drawn.columns || 80) - 8).split("\n"))
+          .slice(0, namedMachines - 2);
+        task.output = [...rows.machineLines(clock.now(), namedMachines - found.length), ...found].join("\n");
       };
       drawing.drawers.push(draw);
       const isFailed = await drawing.ended;

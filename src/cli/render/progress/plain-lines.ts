@@ -103,7 +103,10 @@ function digest(write: (text: string) => void, progress: Progress, { paint, cloc
 
 /** {@link plainLine} without the machine's name and times, so that it is the same for many. */
 function digestText(event: BeltEvent, before: Progress): string | undefined {
-  if (event.event === "waiting") return `yet to ${event.owes}`;
+  if (event.event === "waiting") {
+    const found = event.found?.replace(/\S+ \(\S+ (port \d+)\)/, "$1");
+    return `yet to ${event.owes}${found ? `: ${found}` : ""}`;
+  }
   if (event.event === "sending") return event.sentBytes < event.totalBytes ? undefined : `got ${event.image}`;
   if (event.event === "machine-ready") return before.machines.get(event.machine)?.changed ? "ready" : undefined;
   if (event.event === "note" && event.machine !== undefined) return event.about === "host" ? undefined : event.message;
@@ -144,7 +147,7 @@ function plainLine(event: BeltEvent, before: Progress): string | undefined {
       if (event.about === "host" || before.notes.has(event.message)) return undefined;
       return event.machine === undefined ? event.message : `${event.machine}: ${event.message}`;
     case "verified":
-      return verifiedLine(event.nodes);
+      return verifiedLine(event.nodes, before);
     case "phase-failed":
     case "machine-removed":
     case "started":
@@ -156,11 +159,12 @@ function plainLine(event: BeltEvent, before: Progress): string | undefined {
   }
 }
 
-/** The final state of the swarm as a manager sees it, in one line. */
-export function verifiedLine(nodes: Extract<BeltEvent, { event: "verified" }>["nodes"]): string {
+/** The final state of the swarm as a manager sees it, in one line. After a failure, "verified" would claim too much. */
+export function verifiedLine(nodes: Extract<BeltEvent, { event: "verified" }>["nodes"], progress?: Progress): string {
+  const hasFailures = [...(progress?.phases.values() ?? [])].some(({ failed }) => failed > 0);
   const ready = nodes.filter((node) => node.status === "ready").length;
   const managers = nodes.filter((node) => node.role === "manager").length;
-  return `verified from a manager: ${ready} of ${nodes.length} nodes ready (managers: ${managers}, workers: ${nodes.length - managers})`;
+  return `${hasFailures ? "seen" : "verified"} from a manager: ${ready} of ${nodes.length} nodes ready (managers: ${managers}, workers: ${nodes.length - managers})`;
 }
 
 function after(from: number | undefined, at: number): string {

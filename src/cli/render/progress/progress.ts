@@ -94,7 +94,6 @@ export function terminalRows(options: TerminalOptions, onDrawing?: () => void): 
   let live: Promise<LiveRows> | undefined;
   return {
     emit: (event) => {
-      if (event.event === "note" && isWaitNote(event)) return; // the rows show it, and at the end it is no news
       rows.apply(event);
       if (!drawnFor.has(event.event)) return;
       onDrawing?.();
@@ -112,6 +111,6 @@ function closingLines(progress: Progress, ending: Ending): readonly string[] {
   const { verified } = progress;
   return [
     ...noteLines(progress).map((note) => `note: ${note}`),
-    ...(verified !== undefined && ending.kind === "ended" ? [verifiedLine(verified)] : []),
+    ...(verified !== undefined && ending.kind === "ended" ? [verifiedLine(verified, progress)] : []),
   ];
 }

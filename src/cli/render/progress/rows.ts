@@ -1,6 +1,8 @@
 import { type BeltEvent, type Phase, phases } from "../../../state/events.ts";
 import { Progress } from "../../../state/progress.ts";
+import { progressEveryMs } from "../../../util/async/wait.ts";
 import { count, durationText } from "../../arguments/units.ts";
+import { isWaitNote } from "./heartbeat.ts";
 import { failureText, sendingText, waitingText } from "./texts.ts";
 
 /** The text of the live rows, updated by events: the phases with counts, and the failed and slowest machines. */
@@ -9,9 +11,12 @@ export class Rows {
   /** Set it when the command has ended early: what was at work is then shown as stopped. */
   isStopped = false;
   #lastWork: string | undefined;
+  /** The latest notes of waits, by what they wait for. At the end they are no news, so `progress` does not get them. */
+  readonly #waits = new Map<string, { readonly at: number; readonly message: string }>();
 
   apply(event: BeltEvent): void {
-    this.progress.apply(event);
+    if (event.event === "note" && isWaitNote(event)) this.#waits.set(event.message.split(": ")[1] ?? "", event);
+    else this.progress.apply(event);
     if (event.event === "work-finished") this.#lastWork = event.work;
   }
 
@@ -56,6 +61,15 @@ export class Rows {
     return ready > 0 ? `${ready} of ${total} machines ready` : count(total, "machine");
   }
 
+  /** What the waits have found so far, at most `limit` of them. A wait that has missed its next note is over. */
+  findings(nowMs: number, limit: number): readonly string[] {
+    for (const [key, { at }] of this.#waits) if (nowMs - at > progressEveryMs + 500) this.#waits.delete(key);
+    const ofMachines = [...this.progress.machines.values()].flatMap(({ atWork, waiting }) =>
+      atWork && waiting?.found && waiting.until > nowMs ? waiting.found : [],
+    );
+    return [...ofMachines, ...[...this.#waits.values()].map(({ message }) => message)].slice(0, limit);
+  }
+
   /** The failed machines and those that have been in their phase longest, at most `limit` lines. */
   machineLines(nowMs: number, limit: number): readonly string[] {
     const machines = [...this.progress.machines.values()];
@@ -74,7 +88,8 @@ export class Rows {
       .flatMap(({ name, atWork, waiting, sending }) => (atWork ? [{ name, waiting, sending, ...atWork }] : []))
       .map(({ name, phase, since, waiting, sending }) => {
         const sent = sending && phase === "images" ? `  ${sendingText(sending)}` : "";
-        const waitingFor = waiting && waiting.until > nowMs ? `  ${waitingText(waiting)}` : "";
+        const waitingFor =
+          waiting && waiting.until > nowMs ? `  ${waitingText({ owes: waiting.owes, until: waiting.until })}` : "";
         return `${name.padEnd(width)}  ${phase.padEnd(phaseWidth)}  ${durationText(nowMs - since)}${waitingFor}${sent}`;
       });
     return [...failed, ...slowest].slice(0, limit);

@@ -9,8 +9,8 @@ export function isLarge({ announced, machines }: Progress): boolean {
 }
 
 /** What a machine has yet to do, and until when belt waits for it, in local time: `has yet to let root in; belt waits until 14:03:20 at most`. */
-export function waitingText({ owes, until }: Pick<Extract<BeltEvent, { event: "waiting" }>, "owes" | "until">): string {
-  return `has yet to ${owes}; belt waits until ${new Date(until).toTimeString().slice(0, 8)} at most`;
+export function waitingText({ owes, found, until }: NonNullable<MachineProgress["waiting"]>): string {
+  return `has yet to ${owes}${found ? `: ${found}` : ""}; belt waits until ${new Date(until).toTimeString().slice(0, 8)} at most`;
 }
 
 /** How far an image is: `shop:2, 120 MiB of 300 MiB`. */
