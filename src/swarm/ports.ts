@@ -1,6 +1,9 @@
 /** TCP: on this port, managers answer each other and joining nodes. */
 export const managementPort = 2377;
 
+/** TCP and UDP: nodes tell each other where containers are. */
+export const gossipPort = 7946;
+
 /** UDP: overlay traffic between the nodes of a swarm that was started without another port. */
 export const defaultDataPathPort = 4789;
 

@@ -176,7 +176,7 @@ echo $before >ip_nonlocal_bind`),
   {
     title: "another program has the managers' port",
     rung: "membership",
-    cause: /^perl \(pid \d+\) is using the swarm's port$/,
+    cause: /^perl \(pid \d+, unit squatter.service\) holds 2377\/tcp, which a manager needs$/,
     put: async ({ mg1 }) => {
       await mg1.script(stopEngine);
       const listener =

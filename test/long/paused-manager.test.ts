@@ -27,7 +27,7 @@ it.each([
   const { code, stderr } = await rig.belt("up", "--yes");
   expect(code, stderr).toBe(3);
   expect(stderr).toContain(cause);
-  expect(stderr).toContain("verified from a manager");
+  expect(stderr).toContain("seen from a manager");
 });
 
 it("a watch of the tasks goes on while the leader is paused", async () => {

@@ -17,12 +17,11 @@ import { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { requireAuthority } from "../../state/keys/keys.ts";
 import type { Outcome, Saving } from "../../state/result.ts";
-import type { ExpectedNode } from "../../swarm/join/verify.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { verify } from "../membership/verify.ts";
-import { bringUp } from "./bring-up.ts";
+import { type BroughtUp, bringUp } from "./bring-up.ts";
 
 interface CreateOptions extends Saving {
   readonly size: string | undefined;
@@ -192,9 +191,7 @@ async function enter(
     signal,
   );
   const fixes =
-    result.members.length > 0
-      ? await verifyRoles(context, result.members, await result.formation.leader, results, signal)
-      : [];
+    result.members.length > 0 ? await verifyRoles(context, result, await result.formation.leader, results, signal) : [];
   const next = fixes.length < results.failed.size ? [...fixes, resumeCommand([...results.failed])] : fixes;
   return conclude(context, results, result.machines, next.join(" && "));
 }
@@ -202,7 +199,7 @@ async function enter(
 /** Verifies the members. One that was a node already keeps its role, however long belt waits: resolves with the commands that change it. */
 async function verifyRoles(
   context: ClusterContext,
-  members: readonly ExpectedNode[],
+  { members, doubtful }: BroughtUp,
   leader: Leader,
   results: RunResults,
   signal: AbortSignal,
@@ -210,7 +207,12 @@ async function verifyRoles(
   const seen = await leader.managers.nodes.list(signal).catch(() => undefined); // verify asks again, and reports the error
   const roles = new Map(seen?.map(({ id, role }) => [id, role]));
   const wrong = members.filter(({ nodeId, role }) => (roles.get(nodeId) ?? role) !== role);
-  await verify(context, { members: members.filter((one) => !wrong.includes(one)), leader, seen }, results, signal);
+  await verify(
+    context,
+    { members: members.filter((one) => !wrong.includes(one)), leader, seen, doubtful },
+    results,
+    signal,
+  );
   return wrong.map(({ name, nodeId, role }) => {
     const fix = quoteCommand(["belt", "swarm", role === "manager" ? "promote" : "demote", name]);
     const message = `${name} is already in the swarm, as a ${roles.get(nodeId)}`;

@@ -87,7 +87,13 @@ export async function bringUpAll(
   if (isChanged || hadLeftovers) results.changed = true;
   if (results.changed) reportClash(context, swarm.settings, result.networks);
   const isAsSeen = !results.changed && results.failures.length === 0;
-  const nodes = await verify(context, { members, leader: manager, seen: isAsSeen ? seen : undefined }, results, signal);
+  const doubtful = result.doubtful.map((needs) => ({ ...needs, dataPathPort: swarm.settings.dataPathPort }));
+  const nodes = await verify(
+    context,
+    { members, leader: manager, seen: isAsSeen ? seen : undefined, doubtful },
+    results,
+    signal,
+  );
   if (results.changed) await warnOfCrossedNetworks(context, nodes, machines, signal);
   await proveOverlay(context, { members, machines, leader: manager, swarm, passed: rounds?.passed }, results, signal);
   await putInService(context, result.machines, results, signal);

@@ -1,3 +1,4 @@
+import { hostSpecFor } from "../../config/schema/host-settings.ts";
 import type { Role } from "../../config/types.ts";
 import { type ClusterContext, emit, machinesByName } from "../../core/context.ts";
 import { advertiseAddress, swarmAddresses } from "../../core/hosts/advertise.ts";
@@ -5,7 +6,8 @@ import { engineChoicesFor } from "../../core/hosts/cluster-engine.ts";
 import { CopiedHosts } from "../../core/hosts/copied-hosts.ts";
 import { isPinnable, keepProof, openUnfinished, ownHostKey } from "../../core/hosts/host-key.ts";
 import type { HostFacts } from "../../core/hosts/inspect/facts.ts";
-import { type HostAtWork, runSteps } from "../../core/hosts/run-steps.ts";
+import { lacksGossip, type PortNeeds, portFindings } from "../../core/hosts/inspect/taken-ports.ts";
+import { dataPathPortOf, type HostAtWork, runSteps } from "../../core/hosts/run-steps.ts";
 import { settingsDigests } from "../../core/hosts/settings-drift.ts";
 import { bootstrapSteps, stepsWithFirewall } from "../../core/hosts/steps/index.ts";
 import type { EngineChoice } from "../../core/hosts/steps/step.ts";
@@ -21,7 +23,7 @@ import { noteReached } from "../../state/attach-machine.ts";
 import { machineOf } from "../../swarm/identity.ts";
 import type { ExpectedNode } from "../../swarm/join/verify.ts";
 import { Mutex, mapBounded, once } from "../../util/async/concurrency.ts";
-import { findingLine } from "../../util/finding.ts";
+import { findingLine, refusal } from "../../util/finding.ts";
 import { keepAccess } from "../access/keep-access.ts";
 import { LateImages } from "../images/late-images.ts";
 import { EarlierNodes } from "../membership/earlier-nodes.ts";
@@ -53,6 +55,8 @@ export interface BroughtUp {
   readonly formation: Formation;
   /** The networks of every machine that was inspected. */
   readonly networks: NetworksByMachine;
+  /** The nodes that seemed to lack a port when they were inspected. */
+  readonly doubtful: readonly PortNeeds[];
   /** Set if the settings rollout was paused, with the machines that it has not changed yet. */
   readonly paused: Paused | undefined;
 }
@@ -108,6 +112,7 @@ export async function bringUp(
     copies: new CopiedHosts(),
     triedLogins: new Set(),
     networks: new Map(),
+    doubtful: [],
     swarm: once(async () => querySwarm(context, await machinesByName(context, signal), signal)),
     digests: () => (digests ??= settingsDigests(context)),
     adopt: leader,
@@ -143,6 +148,7 @@ export async function bringUp(
     members: done.flatMap(({ membership }) => (membership ? [membership] : [])),
     formation,
     networks: shared.networks,
+    doubtful: shared.doubtful.filter(({ machine }) => !options.replaced?.has(machine.name)),
     paused: await shared.restarts.end(),
   };
 }
@@ -163,6 +169,7 @@ interface Shared {
   /** The groups of which a machine was dialed again after it replaced its host key. */
   readonly triedLogins: Set<string>;
   readonly networks: Map<string, readonly string[]>;
+  readonly doubtful: PortNeeds[];
   /** Asked only about machines that another folder has left unfinished. */
   readonly swarm: () => Promise<SwarmAnswer>;
   /** Read once, after the first bootstrap: the cluster has its keys by then. */
@@ -308,12 +315,14 @@ interface BootstrapTarget extends Pick<HostAtWork, "session" | "before" | "canRe
 }
 
 async function bootstrap(
-  { context, results, firewalls, restarts, copies, networks, engineChoice, rotatesLogs }: Shared,
+  { context, results, firewalls, restarts, copies, networks, doubtful, engineChoice, rotatesLogs }: Shared,
   { session, isNew, existed, role, canRecover, before }: BootstrapTarget,
   signal: AbortSignal,
 ): Promise<HostFacts> {
   const { machine } = session;
   const hostFirewall = firewalls.around(machine);
+  const { spec } = context;
+  const needs = { machine, role, engineSpec: spec.engine, dataPathPort: dataPathPortOf(context) };
   let wasActive: boolean | undefined;
   let isPostponed = false;
   const host: HostAtWork = {
@@ -343,12 +352,20 @@ async function bootstrap(
         return isPostponed ? { effect: "unchanged", detail: "not changed: the rollout is paused" } : result;
       }),
     learned: (facts) => {
+      if (wasActive === undefined) {
+        const found = portFindings(
+          { ...needs, facts, hostSpec: hostSpecFor(spec, machine.group) },
+          role,
+          spec.swarm.advertise,
+        );
+        if (found.some(({ severity }) => severity === "problem")) throw refusal("host.unfit", found);
+        if (role && (found.length > 0 || (facts.engineActive && lacksGossip(facts.ports)))) doubtful.push(needs);
+      }
       wasActive ??= facts.engineActive;
       requirePoolsBeside(context, machine.name, facts);
       networks.set(machine.name, facts.networks);
     },
   };
-  const { spec } = context;
   const engine = (await restarts.keepsVersion(machine)) ? { ...spec.engine, version: undefined } : spec.engine;
   const steps = hostFirewall ? stepsWithFirewall : bootstrapSteps;
   const { facts } = await runSteps({ ...context, spec: { ...spec, engine } }, host, steps, signal);

@@ -28,6 +28,7 @@ import { advice, belt, type Finding, type FindingReport, problem, reportOf, warn
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { planAccess } from "../access/plan-access.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
+import { portFault, takenOn } from "../doctor/ladder/port-faults.ts";
 import { overlayWarnings } from "../membership/engine-guard.ts";
 import { driftWithFileSystems } from "./file-systems.ts";
 import { lossIn } from "./lost-data.ts";
@@ -68,7 +69,7 @@ export async function planFor(
     checked ? [] : imagesFor(context, absent, signal),
     probeNew(context, { machines: [...(checked ? [] : absent), ...unadopted(spec, seen)], nodes: seen.nodes }, signal),
     namesakes(context, signal),
-    diagnose(context, seen, [], signal),
+    diagnose(context, seen, unfit(context, seen), signal),
     leftoversAhead(context, seen, inspect, signal),
   ]);
   const fallbacks = await fallbacksFor(context, absent, prices, signal);
@@ -116,6 +117,11 @@ export async function planFor(
     ...(await strandedAhead(context, proposal, loss?.services ?? [], signal)),
     ...(await supersedes(context, seen, signal)),
   ];
+  const ofPorts = seen.machines.flatMap((view) => {
+    const ports = engines.readings.get(view.machine?.id ?? "")?.facts.ports;
+    const found = portFault(view, takenOn(context, seen, view, ports));
+    return found && faults.every(({ subject }) => subject !== view.name) ? found : [];
+  });
   const plan = {
     changes: inOrder([
       ...ahead.changes.map(
@@ -128,7 +134,10 @@ export async function planFor(
     ...(blockers.length > 0 && { blockers }),
     ...(engine && { engine }),
     findings: [
-      ...withFaults([...findingsOf(spec, observed, refusals), ...warnings, ...engines.problems], faults),
+      ...withFaults(
+        [...findingsOf(spec, observed, refusals), ...warnings, ...engines.problems],
+        [...faults, ...ofPorts],
+      ),
       ...(hosts?.findings ?? []),
       ...others.map(reportOf),
     ],
@@ -140,6 +149,13 @@ export async function planFor(
     disturbs: disruptionsIn(spec, proposal),
   };
   return { plan, readings: engines.readings };
+}
+
+/** The nodes whose host the last command found unfit, as for a taken port. The managers show no symptom of that. */
+function unfit({ journal }: ClusterContext, { machines }: Observed): readonly string[] {
+  return machines.flatMap(({ name, node }) =>
+    node && journal.state.failures.get(name)?.code === "host.unfit" ? name : [],
+  );
 }
 
 /** The repairs of the selected hosts that no change of the file stands for already. */

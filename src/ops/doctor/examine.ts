@@ -24,6 +24,7 @@ import { keyFindings } from "./keys.ts";
 import { type Climb, climb, type Node } from "./ladder/climb.ts";
 import { isDead, linkFaults, nameFaults, startFault } from "./ladder/containers.ts";
 import { outsideFault } from "./ladder/outside.ts";
+import { ingressWarnings, takenOn } from "./ladder/port-faults.ts";
 import { wrongSource } from "./ladder/sources.ts";
 import { byOperator, type Diagnosing, mayBeAsked } from "./ladder/symptoms.ts";
 import { judgeBoot, judgeClocks, judgeReboots, notChecked } from "./machine-findings.ts";
@@ -54,6 +55,7 @@ const faultChecks: Partial<Record<FindingCode | Rung, keyof typeof checks>> = {
   paths: "ports",
   container: "containers",
   network: "overlay",
+  "membership.port-taken": "ports",
   "network.detached": "containers",
   "network.names": "names",
   "network.outbound": "outside",
@@ -61,6 +63,7 @@ const faultChecks: Partial<Record<FindingCode | Rung, keyof typeof checks>> = {
 
 function checkOf(found: Finding): string {
   if (found.code === "host.reboot-due") return "nodes";
+  if (found.code === "host.port-taken") return "ports";
   return found.rung ? (faultChecks[found.code] ?? faultChecks[found.rung] ?? "nodes") : areaOf(found);
 }
 
@@ -83,6 +86,7 @@ export async function examine(
   const climbed = await climb(context, observed, { views: all.filter(mayBeAsked), isThorough: true }, signal);
   const { nodes } = climbed;
   const unread = nodes.filter(({ expiries }) => !expiries.some(({ of }) => of === "manager" || of === "worker"));
+  const ports = new Map(nodes.map((node) => [node.name, node.ports]));
   const isAllOff = all.every(({ machine }) => machine?.state.kind === "stopped");
   const findings = [
     ...climbed.faults.map((one): Finding => {
@@ -92,6 +96,7 @@ export async function examine(
     ...judgeSwarm(context, observed),
     ...nodes.flatMap((node) => judgeDisks(node.name, node.disks)),
     ...(await outdatedRuntimes(nodes, signal)),
+    ...all.flatMap((view) => ingressWarnings(view.name, takenOn(context, observed, view, ports.get(view.name)))),
     ...judgeBoot(nodes),
     ...judgeReboots(nodes),
     ...judgeClocks(nodes),
@@ -162,12 +167,14 @@ async function examineTraffic(
   const failedAt = (...rungs: readonly Rung[]) =>
     new Set(faults.flatMap(({ rung, machines = [] }) => (rung && rungs.includes(rung) ? machines : [])));
   const [engineless, outsiders] = [failedAt("engine"), failedAt("membership")];
+  const portless = new Set(faults.flatMap(({ code, subject }) => (code === "membership.port-taken" ? subject : [])));
   const whyNoEngine = ({ name }: Node) => (engineless.has(name) ? "the Docker engine is not working" : undefined);
   const whyNoClient = (node: Node) =>
     whyNoEngine(node) ?? (node.engine === "no-client" ? "the docker client is not installed there" : undefined);
   const onPaths = new Set(paths.flatMap(({ from, to }) => [from, to]));
   const whyNoPath = (node: Node): string | undefined => {
     if (onPaths.has(node.name) || untried.has(node.name)) return untried.get(node.name);
+    if (portless.has(node.name)) return "one of the swarm's ports is taken";
     if (outsiders.has(node.name)) return "not an active member of the swarm";
     return whyNoEngine(node) ?? (isIPv4(node.address) ? undefined : "no IPv4 swarm address is known");
   };
@@ -184,6 +191,7 @@ async function examineTraffic(
   const whyNoNetwork = (node: Node): string | undefined => {
     const isCutOff = node.managerPort === undefined && toManagers.get(node.name)?.every(({ isOpen }) => !isOpen);
     if (!manager) return "no manager is available to create a test network";
+    if (portless.has(node.name)) return "one of the swarm's ports is taken";
     if (stalled.has(node.name)) return "swarm ports between the nodes are closed";
     return (
       whyNoClient(node) ??

@@ -1,10 +1,11 @@
 import type { Connection } from "../../ssh/connection.ts";
+import { gossipPort } from "../../swarm/ports.ts";
 import { exchange, type Probe } from "./exchange.ts";
 import type { Call } from "./ladder/trace.ts";
 import type { MachineReading } from "./read-machine.ts";
 
 /** A node whose engine runs. */
-export interface Peer extends Pick<MachineReading, "name" | "listening"> {
+export interface Peer extends Pick<MachineReading, "name" | "listening" | "ports"> {
   /** Its own number in this examination. */
   readonly index: number;
   readonly connection: Connection;
@@ -23,8 +24,11 @@ export interface Path extends Call {
   readonly isOpen: boolean;
 }
 
-/** TCP and UDP: nodes tell each other where containers are. */
-export const gossipPort = 7946;
+/** Whether its engine listens on a TCP port. Another program may have the same port at another address. */
+function listens({ listening, ports }: Peer, port: number): boolean {
+  const isOn = (one: { readonly port: number }): boolean => one.port === port;
+  return listening.includes(port) && (!ports?.holders.some(isOn) || ports.own.some(isOn));
+}
 
 /** Tries every port between all machines of a group, and from each of them to every manager. */
 export async function tryPorts(
@@ -40,7 +44,7 @@ export async function tryPorts(
         { from, to, use: "gossip", protocol: "udp", port: gossipPort } as const,
         { from, to, use: "data", protocol: "udp", port: dataPathPort } as const,
       ]),
-    ].filter(({ to, protocol, port }) => to !== from && (protocol === "udp" || to.listening.includes(port))),
+    ].filter(({ to, protocol, port }) => to !== from && (protocol === "udp" || listens(to, port))),
   );
   type Wanted = (typeof wanted)[number];
   const labelOf = ({ from, to, protocol, port }: Wanted): string => `${from.index}>${to.index}-${protocol}${port}`;

@@ -77,7 +77,12 @@ async function changeRoles(
   { reconciling, kind }: { readonly reconciling: Reconciling; readonly kind: "promote" | "demote" },
   signal: AbortSignal,
 ): Promise<void> {
-  const names = namesFor(context, observed, kind);
+  const { failures } = reconciling.results;
+  // A worker whose host was refused, as for a taken managers' port, would drop out of the swarm as a manager.
+  const unfit = failures.flatMap(({ machine, error }) =>
+    kind === "promote" && error.code === "host.unfit" ? machine : [],
+  );
+  const names = namesFor(context, observed, kind).difference(new Set(unfit));
   const targets = observed.machines
     .filter(isPresent)
     .filter(({ name, node }) => node && names.has(name) && isInScope(reconciling.overrides, name));

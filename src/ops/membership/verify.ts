@@ -1,4 +1,5 @@
 import { type ClusterContext, emit, type LiveCluster } from "../../core/context.ts";
+import type { PortNeeds } from "../../core/hosts/inspect/taken-ports.ts";
 import { type StalePin, stalePins } from "../../core/observe/former-node.ts";
 import type { Leader } from "../../core/observe/leader.ts";
 import { observe } from "../../core/observe/observe.ts";
@@ -10,10 +11,12 @@ import { type ExpectedNode, faultsOf, verifySwarm } from "../../swarm/join/verif
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { isAlive, isManager, isMember, membersOf } from "../../swarm/members.ts";
 import { faultToleranceOf } from "../../swarm/quorum.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { refusal } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
+import { portError } from "./verify-ports.ts";
 
 /** How long the swarm may take to list every node as ready after the last join. */
 const verifyDeadlineMs = 90_000;
@@ -21,11 +24,16 @@ const verifyDeadlineMs = 90_000;
 /** After this long, the network paths of late nodes are diagnosed, because more waiting does not open a blocked port. */
 const diagnoseAfterMs = 15_000;
 
+/** How many nodes are asked for their ports at a time. */
+const maxAtOnce = 48;
+
 interface Verifying {
   readonly members: readonly ExpectedNode[];
   readonly leader: Leader;
   /** The nodes that the leader has listed since the last change. It is asked again only if they are not as expected. */
   readonly seen?: readonly SwarmNode[] | undefined;
+  /** The nodes to ask for their ports: the managers list a node as ready without them. */
+  readonly doubtful?: readonly PortNeeds[];
 }
 
 /**
@@ -34,7 +42,7 @@ interface Verifying {
  */
 export async function verify(
   context: LiveCluster,
-  { members, leader, seen }: Verifying,
+  { members, leader, seen, doubtful = [] }: Verifying,
   results: RunResults,
   signal: AbortSignal,
 ): Promise<readonly SwarmNode[]> {
@@ -43,6 +51,7 @@ export async function verify(
   let nodes: readonly SwarmNode[] = [];
   let dead: readonly SwarmNode[] = [];
   let pins: readonly StalePin[] = [];
+  const portErrors = new Map<string, BeltError>();
   const names = new Map(members.map(({ nodeId, name }) => [nodeId, name]));
   const confirm = async (): Promise<PhaseResult> => {
     const within = (deadlineMs: number, waitedMs = 0) =>
@@ -54,15 +63,23 @@ export async function verify(
         return await within(verifyDeadlineMs, diagnoseAfterMs);
       });
     nodes = seen && faultsOf(seen, members).length === 0 ? seen : await untilRight();
-    emit(context, {
-      event: "verified",
-      nodes: nodes.map((node) => ({
-        name: names.get(node.id) ?? node.hostname,
-        id: node.id,
-        role: isManager(node) ? "manager" : "worker",
-        status: node.status,
-      })),
+    const asked = doubtful.filter(({ machine }) => !results.failed.has(machine.name));
+    // A node that cannot be asked again is left to the managers' word.
+    await mapBounded(asked, maxAtOnce, async (needs) => {
+      const error = await portError(context, needs, signal);
+      if (error) portErrors.set(needs.machine.name, error);
     });
+    signal.throwIfAborted();
+    if (portErrors.size === 0)
+      emit(context, {
+        event: "verified",
+        nodes: nodes.map((node) => ({
+          name: names.get(node.id) ?? node.hostname,
+          id: node.id,
+          role: isManager(node) ? "manager" : "worker",
+          status: node.status,
+        })),
+      });
     dead = deadVoters(context, nodes, names);
     const ours = nodes.filter(({ id }) => names.has(id));
     pins = await stalePins(leader.managers, ours, signal);
@@ -70,6 +87,7 @@ export async function verify(
   };
   // Failures are in the results, so the command ends as partly done.
   await results.phase(leader.name, "verify", confirm).catch(() => signal.throwIfAborted());
+  for (const [name, error] of portErrors) await results.fail(name, "verify", error);
   for (const node of dead) await results.fail(machineNameOf(node), "verify", deadVoter(node, nodes));
   for (const { nodeId, isStuck, error } of pins) {
     const machine = names.get(nodeId) ?? nodeId;

@@ -9,6 +9,7 @@ import type { ClusterContext } from "../../context.ts";
 import type { Observed } from "../../observe/observed.ts";
 import { poolsForNew } from "../../plan/address-pools.ts";
 import { surroundingsOf } from "../../plan/bridge-pools.ts";
+import { reportWaiting } from "../../sessions.ts";
 import { CopiedHosts } from "../copied-hosts.ts";
 import type { HostReading } from "../read-ahead.ts";
 import { dataPathPortOf, otherHostsIn } from "../run-steps.ts";
@@ -41,10 +42,11 @@ export async function probeNewHosts(
   signal: AbortSignal,
 ): Promise<NewHosts> {
   const hosts = machines.flatMap((machine) => newHost(context, machine, async () => nodes) ?? []);
+  const deps = { ...context.deps, onWaiting: reportWaiting(context.deps) };
   const results = await mapBounded(
     hosts,
     concurrency,
-    async (host) => await probeHost({ ...host, hostKeys: "strict" }, context.deps, signal),
+    async (host) => await probeHost({ ...host, hostKeys: "strict" }, deps, signal),
   );
   signal.throwIfAborted();
   const reports = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
@@ -118,6 +120,8 @@ export function newHost(
     host: { address, user, port, jump },
     privateAddress,
     isNode,
+    role: isNode ? role : undefined,
+    advertise: spec.swarm.advertise,
     clusterId,
     otherHosts: otherHostsIn(spec, name),
     surroundings: surroundingsOf(spec),

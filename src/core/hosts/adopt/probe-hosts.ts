@@ -1,10 +1,11 @@
 import { type HostSpec, hostSpecFor } from "../../../config/schema/host-settings.ts";
-import type { ClusterSpec, EngineSpec, MachineSpec } from "../../../config/types.ts";
+import type { ClusterSpec, EngineSpec, MachineSpec, Role } from "../../../config/types.ts";
 import type { Machine } from "../../../providers/provider.ts";
 import { foreignMarker, markerFile, readMarker } from "../../../providers/ssh/marker.ts";
 import { publicAddressOf } from "../../../providers/ssh/route.ts";
 import type { Connection } from "../../../ssh/connection.ts";
 import { connectAsOperator } from "../../../ssh/openssh/connect-as-operator.ts";
+import type { LoginContext } from "../../../ssh/openssh/master.ts";
 import type { OwnHost } from "../../../ssh/openssh/own-host.ts";
 import { readSshSettings } from "../../../ssh/openssh/settings.ts";
 import type { Dependencies } from "../../../state/dependencies.ts";
@@ -17,6 +18,7 @@ import { CopiedHosts } from "../copied-hosts.ts";
 import { engineInfo } from "../engine/engine-storage.ts";
 import { bridgeClashes } from "../engine/misfits.ts";
 import { remarks } from "../inspect/fitness.ts";
+import { portFindings } from "../inspect/taken-ports.ts";
 import { titleOf } from "../packages/systems.ts";
 import { type Ahead, previewBootstrap } from "../preview.ts";
 import type { InspectContext, Step } from "../steps/step.ts";
@@ -37,6 +39,9 @@ export interface ProbeTarget {
   readonly surroundings?: InspectContext["surroundings"];
   /** Whether it is to be a node of the swarm; it is, unless given. */
   readonly isNode?: boolean;
+  /** Its role and `swarm.advertise`, if a cluster file has them. */
+  readonly role?: Role | undefined;
+  readonly advertise?: string;
   /** The cluster that is to take it; without that, belonging to another one is no obstacle. */
   readonly clusterId?: string | undefined;
   /** The swarm that it is to join; what is in the way of that is told only if this is given. */
@@ -44,6 +49,8 @@ export interface ProbeTarget {
   /** `accept-new` adds host keys that are missing from the operator's known_hosts. */
   readonly hostKeys: "strict" | "accept-new";
 }
+
+type Probing = Pick<Dependencies, "clock" | "env" | "run"> & Pick<LoginContext, "onWaiting">;
 
 /** The state of a host, and what bootstrapping it would change. */
 export interface HostReport {
@@ -87,11 +94,7 @@ export interface HostReport {
  *
  * @throws BeltError `ssh.*`, `host.unsupported`.
  */
-export async function probeHost(
-  target: ProbeTarget,
-  deps: Pick<Dependencies, "clock" | "env" | "run">,
-  signal: AbortSignal,
-): Promise<HostReport> {
+export async function probeHost(target: ProbeTarget, deps: Probing, signal: AbortSignal): Promise<HostReport> {
   const { name, host, hostKeys } = target;
   const settings = await readSshSettings(host, deps, signal);
   const { user } = settings;
@@ -172,11 +175,17 @@ export async function examineHost(
   const { facts, obstacles } = ahead;
   const ofSwarm = joins ? await joinObstacles({ machine, facts, local: engine?.swarm }, joins, signal) : [];
   const ofEngine = isNode && engine?.liveRestore ? staleLiveRestore(name, obstacles) : [];
+  const ofPorts = portFindings(
+    { ...context, facts },
+    isNode ? (target.role ?? "undecided") : undefined,
+    target.advertise,
+  );
+  const { problem: taken = [], warning: contested = [] } = Object.groupBy(ofPorts, ({ severity }) => severity);
   return {
     ...ahead,
     engine,
-    warnings: [...closedInput({ ...context, facts }), ...bridgeClashes({ ...context, facts })],
-    obstacles: [...obstacles, ...ofEngine, ...ofSwarm],
+    warnings: [...closedInput({ ...context, facts }), ...bridgeClashes({ ...context, facts }), ...contested],
+    obstacles: [...obstacles, ...ofEngine, ...ofSwarm, ...taken],
   };
 }
 
@@ -262,7 +271,7 @@ type ProbeResult =
 export async function probeHosts(
   args: readonly string[],
   options: ProbeOptions,
-  deps: Pick<Dependencies, "clock" | "env" | "run">,
+  deps: Probing,
   signal: AbortSignal,
 ): Promise<readonly ProbeResult[]> {
   const targets = args.flatMap((argument) => targetsOf(argument, options));

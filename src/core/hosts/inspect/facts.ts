@@ -1,6 +1,7 @@
 import type { EngineFlag } from "./engine-flags.ts";
 import type { FirewalldZone } from "./firewalld.ts";
 import type { HostNetwork } from "./host-network.ts";
+import type { HostPorts } from "./port-holders.ts";
 
 /** The file from which an engine knows its addresses in the swarm. */
 export interface SwarmAddressFile {
@@ -85,6 +86,8 @@ export interface HostFacts {
   readonly networks: readonly string[];
   /** Absent if the host cannot list its links. */
   readonly network?: HostNetwork | undefined;
+  /** Absent if the host cannot list its sockets. */
+  readonly ports?: HostPorts | undefined;
   /** The MTU for which its engine was fitted; absent until its configuration was read, and if it never was fitted. */
   readonly fittedMtu?: number | undefined;
   /** The bridge to make before it joins a swarm; absent until its configuration was read, and if the engine's own is right. */

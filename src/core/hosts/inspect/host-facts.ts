@@ -10,6 +10,7 @@ import type { HostFacts } from "./facts.ts";
 import { zonesIn } from "./firewalld.ts";
 import { hostNetworkIn } from "./host-network.ts";
 import { hostScript, modulesScript, peekScript } from "./host-script.ts";
+import { portsIn } from "./port-holders.ts";
 
 /**
  * Inspects a host in one round trip. The host only needs a POSIX shell.
@@ -121,6 +122,7 @@ function factsOf(fields: Fields, parsed: z.infer<typeof schema>, asked: QuerySpa
     addresses: (fields.get("address") ?? []).flatMap(addressOf),
     networks: fields.get("network") ?? [],
     network: hostNetworkIn(fields),
+    ports: portsIn(fields),
   };
 }
 

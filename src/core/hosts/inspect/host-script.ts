@@ -12,6 +12,7 @@ import { engineState } from "./engine-state.ts";
 import { zonesScript } from "./firewalld.ts";
 import { hostNetworkScript } from "./host-network.ts";
 import { inputRulesScript } from "./input-rules.ts";
+import { portLines } from "./port-holders.ts";
 
 /**
  * `apt_holder` reports the process that holds a lock of apt or dpkg, as `name (pid N)`. The kernel lists the processes that hold
@@ -275,6 +276,7 @@ say settings "$settings"
 if { read -r _ _ awaited <${mountDropInFile}; } 2>/dev/null; then say mount "$awaited"; fi
 ${networksScript}
 ${hostNetworkScript}
+${portLines}
 say end yes`;
 
 /** {@link hostScript} without loading kernel modules: it only checks for them, on a node only if its `limits` are wanted. */

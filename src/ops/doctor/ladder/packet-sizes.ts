@@ -1,8 +1,9 @@
 import { onMachines } from "../../../core/hosts/on-machines.ts";
 import { field, mustRunScript } from "../../../core/hosts/steps/script.ts";
+import { gossipPort } from "../../../swarm/ports.ts";
 import { exchange, type Probe } from "../exchange.ts";
 import { usualMtus } from "../peers.ts";
-import { gossipPort, type Peer } from "../ports.ts";
+import type { Peer } from "../ports.ts";
 import { byHand, type Explanation } from "./fault.ts";
 
 /**

@@ -1,0 +1,43 @@
+import { answerDeadlineMs, type LiveCluster } from "../../core/context.ts";
+import { portLines, portsIn } from "../../core/hosts/inspect/port-holders.ts";
+import {
+  bindAgain,
+  freeingAdvice,
+  lacksGossip,
+  type PortNeeds,
+  takenPorts,
+  takenText,
+} from "../../core/hosts/inspect/taken-ports.ts";
+import { mustRunScript } from "../../core/hosts/steps/script.ts";
+import { findRoot } from "../../core/hosts/swarm-state.ts";
+import { gossipPort } from "../../swarm/ports.ts";
+import { poll } from "../../util/async/wait.ts";
+import { BeltError } from "../../util/errors.ts";
+
+/** How long after it is ready a node may take to listen for gossip, in milliseconds. */
+const listenMs = 15_000;
+
+const script = { title: "see who has the swarm's ports", text: `${findRoot}\n${portLines}`, readOnly: true };
+
+/** Why a node that the managers list as ready cannot use overlay networks; `undefined` if it has its ports. @throws BeltError `ssh.*` */
+export async function portError(
+  { deps, sessions }: LiveCluster,
+  needs: PortNeeds,
+  signal: AbortSignal,
+): Promise<BeltError | undefined> {
+  const { name } = needs.machine;
+  const connection = await sessions.connect(needs.machine, answerDeadlineMs, signal);
+  const what = `the engine on ${name} does not listen on ${gossipPort}/tcp, which overlay networks need`;
+  const wait = { ms: Math.max(listenMs, connection.patienceMs ?? 0), everyMs: 500, what };
+  const taken = await poll(deps, wait, signal, async () => {
+    const ports = portsIn(await mustRunScript(connection, script, signal));
+    const found = takenPorts(ports, needs).filter(({ use }) => use === "overlay");
+    return (found.length > 0 || !lacksGossip(ports)) && found;
+  });
+  if (!taken)
+    return new BeltError("host.unfit", what, {
+      hint: `An engine opens that port only when it starts: ${bindAgain(name)}`,
+    });
+  if (taken.length === 0) return undefined;
+  return new BeltError("host.unfit", `${name}: ${takenText(taken)}`, { hint: freeingAdvice(name, taken, true) });
+}

@@ -1,0 +1,96 @@
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { givenScene, type Scene } from "../support/faults.ts";
+import { runShell } from "../support/rig.ts";
+import { hostnameOf } from "../support/unlike.ts";
+
+let scene: Scene;
+beforeAll(async () => {
+  scene = await givenScene();
+});
+afterAll(() => scene?.[Symbol.asyncDispose]());
+
+const stopEngine = "systemctl stop docker.socket docker";
+const startEngine = "systemctl reset-failed; systemctl start docker.socket docker";
+const listener = (options: string) =>
+  `perl -MIO::Socket::INET -e 'my $s = IO::Socket::INET->new(${options}) or die; sleep'`;
+const tcp = (port: number) => `Listen => 9, ReuseAddr => 1, LocalPort => ${port}`;
+const squat = (options: string) =>
+  `systemd-run -u squatter ${listener(options)}; timeout 20 sh -c 'until ss -lntup | grep -q perl; do sleep 0.1; done'`;
+
+async function run(line: string, succeeds?: boolean): Promise<string> {
+  const { code, output } = await runShell(scene.folder, line, ["--yes"]);
+  if (succeeds !== undefined) expect(code === 0, `${line}\n${output}`).toBe(succeeds);
+  return output;
+}
+
+const runFixIn = (output: string) => run(/then run (belt .*)/.exec(output)?.[1] ?? "false", true);
+const untilReady = () =>
+  expect
+    .poll(() => scene.mg1.run("docker", "node", "ls", "--format", "{{.Status}}"), { timeout: 60_000 })
+    .toBe("Ready\nReady\n");
+
+async function leave(): Promise<void> {
+  await scene.node1.run("docker", "swarm", "leave");
+  await scene.mg1.run("docker", "node", "rm", "--force", hostnameOf("node1"));
+}
+
+it("names the program that holds 7946 on a node, and verifies only after the engine's restart", async () => {
+  await scene.node1.script(`${stopEngine}; ${squat(tcp(7946))}; ${startEngine}`);
+  await untilReady();
+  const named = /perl \(pid \d+, unit squatter.service\) holds 7946\/tcp/;
+  for (const line of ["belt adopt node1", "belt up --dry-run"]) expect(await run(line)).toMatch(named);
+  const [doctor, up] = [await run("belt doctor", false), await run("belt up", false)];
+  for (const output of [doctor, up, await run("belt plan")]) expect(output).toMatch(named);
+  expect(doctor).not.toMatch(/cgroups|packages|module/);
+  await scene.node1.script("systemctl stop squatter");
+  const early = await run("belt up", false);
+  expect(early).toContain("belt restart --engine node1");
+  expect(up + early).not.toContain("verified");
+  expect(await runFixIn(doctor)).toContain("verified");
+});
+
+it("names a VXLAN device that does not share the data path's port", async () => {
+  await scene.node1.script(
+    `${stopEngine}; for space in /run/docker/netns/1-*; do nsenter --net=$space ip link del vxlan0 || true; done
+    ip link add theirs type vxlan external dstport 4789; ip link set theirs up; ${startEngine}`,
+  );
+  await untilReady();
+  const up = await run("belt up", false);
+  expect(up).toContain("the VXLAN device theirs (external) holds 4789/udp");
+  await scene.node1.script("ip link del theirs; ip link add plain up type vxlan id 7 dstport 4789");
+  await runFixIn(up);
+  await run("belt doctor", true);
+});
+
+it("names the program that holds the port of the engine's API", async () => {
+  await scene.node1.script(`${stopEngine}; ${squat(tcp(2376))}`);
+  const [doctor, up] = [await run("belt doctor", false), await run("belt up", false)];
+  for (const output of [doctor, up]) expect(output).toContain("squatter.service) holds 2376/tcp");
+  await scene.node1.script("systemctl stop squatter");
+  await runFixIn(up);
+});
+
+it("names containers before a join, and accepts the same port at another address", async () => {
+  await leave();
+  const start = "docker run -d -v /usr:/usr:ro";
+  await scene.node1.script(
+    `cd /; tar -c bin lib* | docker import - localhost:1/empty
+    ${start} --name direct --network host localhost:1/empty ${listener('Proto => "udp", LocalPort => 7946')}
+    ${start} --name published -p 7946:80 localhost:1/empty sleep 600`,
+  );
+  const outputs = [await run("belt up", false), await run("belt adopt node1", false), await run("belt plan")];
+  for (const output of outputs)
+    expect(output).toMatch(/container published\) holds 7946\/tcp.*container direct\) holds 7946\/udp/);
+  await scene.node1.script(`docker rm -f direct published; ${squat(`${tcp(7946)}, LocalAddr => "127.0.0.1"`)}`);
+  await runFixIn(outputs[0]);
+});
+
+it("says which address and port a join waits for", async () => {
+  await leave();
+  await scene.mg1.script("iptables -A INPUT ! -i lo -p tcp --dport 2377 -j DROP");
+  const up = await run("belt up", false);
+  expect(up).toContain(`join the swarm yet: its TCP connection to mg1 at ${scene.address.mg1}:2377 gets no reply`);
+  expect(up).toContain("iptables on mg1 drops the packets");
+  expect(up).not.toMatch(/7946\/tcp does not reach|verified/);
+  await run(`${/belt ssh mg1 .*/.exec(up)?.[0]} && belt up`, true);
+});
