@@ -26,6 +26,7 @@ export type FindingCode =
   | `engines.${"known-fault" | "outdated-runtime" | "disabled" | "mtu-too-large" | "no-default-mtu"}`
   | `engines.${"unrotated-logs" | "upgrade-cuts-overlays"}`
   | `host.${"boot-settings" | "bridge-overlap" | "drops-input" | "live-restore" | "same-machine-id" | "unread-swarm"}`
+  | "host.port-taken"
   | "host.reboot-due"
   | "host-key.refused"
   | `local.${"state-folder" | "no-selection" | "no-docker-client" | "docker" | "not-linux" | "not-root" | "packages"}`
@@ -34,7 +35,7 @@ export type FindingCode =
   | `machine.${"orphan" | "unnamed" | "copy" | "exposed"}`
   | `managers.${"degraded" | "quorum-lost" | "silent" | "locked" | "even" | "too-small" | "state-damaged"}`
   | `managers.${"state-differs" | "state-unknown" | "old-swarm"}`
-  | `membership.${"not-joined" | "inactive" | "no-gossip" | "failed"}`
+  | `membership.${"not-joined" | "inactive" | "no-gossip" | "port-taken" | "failed"}`
   | `network.${"detached" | "names" | "no-traffic" | "mtu" | "outbound"}`
   | `node.${"ghost" | "stranger" | "held"}`
   | "nodes.watcher-exposed"

@@ -2,6 +2,7 @@ import { certificateLines, type Expiry, expiriesIn } from "../../core/hosts/cert
 import { type Disk, diskLines, diskSeconds, disksIn } from "../../core/hosts/disks.ts";
 import { type LastLog, lastLog } from "../../core/hosts/engine/engine-log.ts";
 import { journalCommand } from "../../core/hosts/engine/engine-unit.ts";
+import { type HostPorts, portLines, portsIn } from "../../core/hosts/inspect/port-holders.ts";
 import { needsRebootIn, rebootLines } from "../../core/hosts/packages/reboot.ts";
 import { withExec } from "../../core/hosts/read-ahead.ts";
 import {
@@ -14,7 +15,6 @@ import {
 } from "../../core/hosts/steps/script.ts";
 import { engineUnits } from "../../providers/hosts.ts";
 import type { Connection } from "../../ssh/connection.ts";
-import { managementPort } from "../../swarm/ports.ts";
 import type { Clock } from "../../util/async/clock.ts";
 
 /** What one machine says of itself. */
@@ -42,8 +42,7 @@ export interface MachineReading {
   readonly swarmAddress: string;
   /** The address on which it listens for the swarm, if none of its interfaces has it. */
   readonly lostAddress: string;
-  /** Another program that listens on the managers' port. */
-  readonly portHolder: string;
+  readonly ports: HostPorts | undefined;
 }
 
 /** What systemd and the kernel know of an engine. */
@@ -104,7 +103,7 @@ hostOf() { sed -n 's/.*"'$1'":"\\[\\?\\([^]"]*\\)\\]\\?:[0-9]*".*/\\1/p' "$root/
 say swarmAddress "$(hostOf AdvertiseAddr)"
 address=$(hostOf ListenAddr)
 case $address in '' | 0.0.0.0 | ::) ;; *) [ -n "$(ip -o address show to "$address" 2>&1)" ] || say lostAddress "$address" ;; esac
-say portHolder "$(ss -Hltnp 'sport = :${managementPort}' 2>/dev/null | sed -n '/"dockerd"/!s/.*(("\\([^"]*\\)",pid=\\([0-9]*\\).*/\\1 (pid \\2)/p')"
+${portLines}
 say started "$(find /var/run/docker.pid -mmin -1 2>/dev/null)"
 say listening "$(cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | awk '$4 == "0A" { sub(/.*:/, "", $2); printf "%s ", $2 }')"
 say dataPathAddress "$(sed -n 's/.*"DataPathAddr":"\\([^"]*\\)".*/\\1/p' "$root/swarm/docker-state.json" 2>/dev/null)"
@@ -140,7 +139,7 @@ export async function readMachine(connection: Connection, clock: Clock, signal: 
     dataPathAddress: field(fields, "dataPathAddress"),
     swarmAddress: field(fields, "swarmAddress"),
     lostAddress: field(fields, "lostAddress"),
-    portHolder: field(fields, "portHolder"),
+    ports: portsIn(fields),
   };
 }
 

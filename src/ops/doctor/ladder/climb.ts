@@ -21,6 +21,7 @@ import { lastResort } from "./last-resort.ts";
 import { membershipFault } from "./membership.ts";
 import { lostLargePackets } from "./packet-sizes.ts";
 import { pathFaults } from "./paths.ts";
+import { portFault, takenOn } from "./port-faults.ts";
 import { type Diagnosing, managersFirst, mayBeAsked, restartFailed, seenFaults, symptomOf } from "./symptoms.ts";
 
 /** A machine that has answered. */
@@ -130,9 +131,10 @@ async function climbEach(
   { views, isThorough }: Climbing,
   signal: AbortSignal,
 ): Promise<readonly Reached[]> {
-  const results = await mapBounded(views, maxAtOnce, (view) =>
-    climbOne(context, observed, { view, isThorough }, signal),
-  );
+  const results = await mapBounded(views, maxAtOnce, async (view) => {
+    const reached = await climbOne(context, observed, { view, isThorough }, signal);
+    return { ...reached, fault: portFault(view, takenOn(context, observed, view, reached.node?.ports), reached.fault) };
+  });
   signal.throwIfAborted();
   return results.map((result) => {
     if (result.status === "rejected") throw result.reason;

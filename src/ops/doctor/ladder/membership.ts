@@ -4,9 +4,8 @@ import type { LocalSwarm } from "../../../swarm/engine.ts";
 import { membershipOf } from "../../../swarm/join/membership.ts";
 import { leavingHint, settingAside } from "../../../swarm/join/trouble.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
-import { hostIn } from "../../../swarm/ports.ts";
+import { gossipPort, hostIn } from "../../../swarm/ports.ts";
 import { belt, type Finding } from "../../../util/finding.ts";
-import { gossipPort } from "../ports.ts";
 import type { MachineReading } from "../read-machine.ts";
 import { fullDisk, type Standing } from "./engine.ts";
 import { byHand, byRejoining, byUp, type Explanation, fault, inNoSwarm } from "./fault.ts";
@@ -69,11 +68,9 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
 }
 
 function whyFailed(reading: MachineReading, { error }: LocalSwarm, expected: Expected): Explanation {
-  const { name, portHolder } = reading;
+  const { name } = reading;
   if (/cannot assign requested address/.test(error))
     return { ...byUp, cause: "the engine started before the machine had its IP address" };
-  if (portHolder)
-    return { cause: `${portHolder} is using the swarm's port`, ...byHand("stop that process, then run belt up") };
   const full = fullDisk(reading);
   if (full) return full;
   if (!expected.wasRestarted) return { ...byUp, cause: /no space left/.test(error) ? "its disk was full" : undefined };
