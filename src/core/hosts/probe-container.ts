@@ -15,20 +15,29 @@ export async function probeContainer(connection: Connection, signal: AbortSignal
   const script = { title: "run a container", text: probeScript, deadlineMs: 90_000 };
   const { code, fields, output } = await runScript(connection, script, signal);
   if (code === 0) return field(fields, "client") !== "none";
-  const why = output.split("\n").find((line) => /error|cannot/i.test(line)) ?? (output || `code ${code}`);
+  const why =
+    code === 124 ? late : (output.split("\n").find((line) => /error|cannot/i.test(line)) ?? (output || `code ${code}`));
   const message = `no container runs on ${connection.name}: ${visibleLine(why.replace(/^docker: /, ""))}`;
   throw new BeltError("engine.unfit", message, {
     hint: `See the engine's log: belt ssh ${connection.name} --sudo -- journalctl -u docker`,
   });
 }
 
+const late = "the engine did not start a test container in time";
+
+/** Whether the reason why no container runs is one that a restart can end. With a bad setting or disk, it would only stop what still runs. */
+export function isRuntimeStuck(why: string): boolean {
+  if (/logging|no space|read-only|OCI runtime/i.test(why)) return false;
+  return why.includes(late) || /containerd\.sock|ttrpc|grpc|deadline exceeded/.test(why);
+}
+
 /** The names are fixed, so that a probe also removes what one before it left when its machine lost power. */
 const probeScript = `
 command -v docker >/dev/null || { say client none; return 0; }
 engine() { timeout 25 docker -H unix:///var/run/docker.sock "$@"; }
-clean() { engine rm -f beltkit-probe; engine rmi -f beltkit-probe; } >/dev/null 2>&1
+clean() { engine rm -f beltkit-probe; [ $? != 124 ] || return 124; engine rmi -f beltkit-probe; } >/dev/null 2>&1
+clean; [ $? != 124 ] || exit 124
 trap clean EXIT
 trap 'exit 1' HUP PIPE TERM
-clean
-${imageOfPrograms("/bin/sh")} | engine import - beltkit-probe >/dev/null || exit 1
-engine run --name beltkit-probe --pull never --network none beltkit-probe /bin/sh -c 'echo ran' >/dev/null`;
+${imageOfPrograms("/bin/sh")} | engine import - beltkit-probe >/dev/null || exit
+engine run --name beltkit-probe --sig-proxy=false --pull never --network none beltkit-probe /bin/sh -c 'echo ran' >/dev/null`;

@@ -1,7 +1,7 @@
 import { certificateLines, type Expiry, expiriesIn } from "../../core/hosts/certificate-expiry.ts";
 import { type Disk, diskLines, diskSeconds, disksIn } from "../../core/hosts/disks.ts";
-import { type LastLog, lastLog } from "../../core/hosts/engine/engine-log.ts";
-import { journalCommand } from "../../core/hosts/engine/engine-unit.ts";
+import { containerdLines } from "../../core/hosts/engine/containerd.ts";
+import { type LastLog, lastLog, logFunctions } from "../../core/hosts/engine/engine-log.ts";
 import { type HostPorts, portLines, portsIn } from "../../core/hosts/inspect/port-holders.ts";
 import { needsRebootIn, rebootLines } from "../../core/hosts/packages/reboot.ts";
 import { withExec } from "../../core/hosts/read-ahead.ts";
@@ -30,7 +30,11 @@ export interface MachineReading {
   /** How long its engine was given to answer. */
   readonly engineSeconds: number;
   readonly unit: EngineUnit;
-  /** The last warning or error that a running engine has logged in the past minutes. */
+  /** Its engine's data folder. */
+  readonly root: string;
+  /** The JSON files in that folder that are cut off or overwritten, if the engine does not run. */
+  readonly cutFiles: readonly string[];
+  /** The last error about the swarm that the running engine has logged in the past minutes. */
   readonly complaint: string;
   /** Whether its engine started less than a minute ago. */
   readonly hasJustStarted: boolean;
@@ -50,14 +54,15 @@ interface EngineUnit {
   readonly isInstalled: boolean;
   readonly isEnabled: boolean;
   readonly masked: readonly string[];
-  /** How it last ended, in systemd's word: `success`, `signal`, `oom-kill`, … */
-  readonly result: string;
-  /** Its last words, if it ended with an error of its own, or is being started again. */
+  /** Its last words, if it has failed, or is being started again. */
   readonly lastLog: LastLog | undefined;
   /** Why it does not accept its configuration. */
   readonly refusal: string;
   readonly isPaused: boolean;
-  readonly lacksContainerd: boolean;
+  readonly damaged: LastLog["damaged"];
+  /** What is wrong with containerd, and its last words if it has failed. */
+  readonly containerd: "off" | "paused" | "silent" | undefined;
+  readonly containerdLog: LastLog | undefined;
 }
 
 const title = "examine the machine";
@@ -76,29 +81,37 @@ say first "$(date +%s.%N)"
 ${diskLines(diskSeconds(connection))}
 ${certificateLines}
 ${rebootLines}
+${logFunctions}
+${containerdLines(engineSeconds)}
+say root "$root"
+[ "$containerd" != off ] || [ "$(systemctl show -P ActiveState containerd)" = inactive ] || say containerdLog "$(last_words containerd | base64 -w0)"
 unit=$(systemctl show -p LoadState,ActiveState,SubState,UnitFileState,Result,ExecMainCode,ExecMainStatus,MainPID,ExecStart docker.service)
 has() { echo "$unit" | grep -qx "$1"; }
 pid=$(echo "$unit" | sed -n 's/^MainPID=//p')
 if has SubState=start && has Result=success && [ "$(systemctl show -P NRestarts docker.service)" = 0 ]; then say engine starting
 elif ! has ActiveState=active; then say engine stopped
+elif [ -n "$containerd" ]; then :
 elif ! command -v docker >/dev/null; then say engine no-client
 elif timeout ${engineSeconds} docker -H unix:///var/run/docker.sock version >/dev/null 2>&1; then say engine answers
 elif grep -qs '^State:[[:space:]]*[Tt]' "/proc/$pid/status"; then say paused yes; fi
 if has ActiveState=active; then
   ! has UnitFileState=disabled || say disabled yes
-  socket=$(echo "$unit" | sed -n 's/.*--containerd=\\([^ ;]*\\).*/\\1/p')
-  [ -z "$socket" ] || [ -S "$socket" ] || say lacksContainerd yes
-  say complaint "$(journalctl -u docker.service -t dockerd -S -5min -n 200 -q -o cat 2>/dev/null | grep -E 'level=(warning|error)' | grep -v 'Handler for GET' | tail -n 1)"
+  say complaint "$(run_log docker -S -5min -n 200 | grep level=error | grep -iE 'module=|cluster|swarm|memberlist|gossip|agent' | grep -vE 'Handler for|task\\.id=|resolver' | tail -n 1)"
+  say swarmLog "$(run_log docker -n 2000 | grep 'msg="cluster exited with error' | tail -n 1)"
 else
-  say result "$(echo "$unit" | sed -n 's/^Result=//p')"
   command -v dockerd >/dev/null || say uninstalled yes
   has UnitFileState=enabled || say disabled yes
-  for one in ${engineUnits.join(" ")}; do
-    case $(systemctl is-enabled $one 2>/dev/null) in masked*) say masked $one ;; esac
+  if ! has Result=success || has ActiveState=activating || systemctl -q is-failed docker.socket || { has ExecMainCode=1 && ! has ExecMainStatus=0; }; then
+    say log "$(last_words docker | base64 -w0)"
+  fi
+  for file in "$root"/swarm/*state.json "$root"/image/*/repositories.json; do
+    [ ! -f "$file" ] || grep -Eqx '[[{].*[]}]|null' "$file" || say cut "\${file#"$root"/}"
   done
-  if has ActiveState=activating || { has ExecMainCode=1 && ! has ExecMainStatus=0; }; then say log "$({ ${journalCommand}; } | base64 -w0)"; fi
   said=$(timeout ${engineSeconds} dockerd --validate 2>&1) || case $?:$said in 1:*) say refusal "$(echo "$said" | tail -n 1)" ;; esac
 fi
+has ActiveState=active && [ -z "$containerd" ] || for one in ${engineUnits.join(" ")}; do
+  case $(systemctl is-enabled $one 2>/dev/null) in masked*) say masked $one ;; esac
+done
 hostOf() { sed -n 's/.*"'$1'":"\\[\\?\\([^]"]*\\)\\]\\?:[0-9]*".*/\\1/p' "$root/swarm/docker-state.json" 2>/dev/null; }
 say swarmAddress "$(hostOf AdvertiseAddr)"
 address=$(hostOf ListenAddr)
@@ -133,6 +146,8 @@ export async function readMachine(connection: Connection, clock: Clock, signal: 
     engine: engine ?? (isSlow && !fields.has("paused") ? "late" : "silent"),
     engineSeconds,
     unit: unitIn(fields),
+    root: field(fields, "root"),
+    cutFiles: fields.get("cut") ?? [],
     complaint: field(fields, "complaint") && lastLog(field(fields, "complaint")).text,
     hasJustStarted: field(fields, "started") !== "",
     listening: (field(fields, "listening").match(/\w+/g) ?? []).map((hex) => Number.parseInt(hex, 16)),
@@ -144,16 +159,20 @@ export async function readMachine(connection: Connection, clock: Clock, signal: 
 }
 
 function unitIn(fields: Fields): EngineUnit {
-  const log = decodedField(fields, "log");
+  const [log, containerdLog] = ["log", "containerdLog"].map((key) => {
+    const text = decodedField(fields, key);
+    return text ? lastLog(text) : undefined;
+  });
   return {
     isInstalled: !fields.has("uninstalled"),
     isEnabled: !fields.has("disabled"),
     masked: fields.get("masked") ?? [],
-    result: field(fields, "result") || "success",
-    lastLog: log === undefined ? undefined : lastLog(log),
+    lastLog: log,
     refusal: field(fields, "refusal"),
     isPaused: fields.has("paused"),
-    lacksContainerd: fields.has("lacksContainerd"),
+    damaged: (log ?? lastLog(field(fields, "swarmLog"))).damaged,
+    containerd: (["off", "paused", "silent"] as const).find((one) => one === field(fields, "containerd")),
+    containerdLog,
   };
 }
 

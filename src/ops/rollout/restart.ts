@@ -1,4 +1,5 @@
-import { type HostKeeper, type LiveCluster, machinesByName } from "../../core/context.ts";
+import { answerDeadlineMs, type HostKeeper, type LiveCluster, machinesByName } from "../../core/context.ts";
+import { reviveContainerd } from "../../core/hosts/engine/containerd.ts";
 import { managerNow } from "../../core/observe/manager-client.ts";
 import { guardElection } from "../../core/observe/manager-state.ts";
 import { observe } from "../../core/observe/observe.ts";
@@ -79,6 +80,12 @@ export async function restartMachines(
     },
     prepare: async (next, now) => {
       if (!whole) await keepLockBeyond(context, next, now, signal);
+      // Their tasks could not stop otherwise. The restart itself reports a failure.
+      for (const { machine } of engineOnly ? next : [])
+        await context.sessions
+          .connect(machine, answerDeadlineMs, signal)
+          .then((connection) => reviveContainerd(connection, signal))
+          .catch(() => signal.throwIfAborted());
     },
     apply: async ({ machine, node }) => {
       if (engineOnly) {

@@ -5,7 +5,7 @@ import { upgradeEngine } from "../../core/hosts/packages/upgrade-engine.ts";
 import { probeContainer } from "../../core/hosts/probe-container.ts";
 import { runSteps } from "../../core/hosts/run-steps.ts";
 import { observe } from "../../core/observe/observe.ts";
-import { upgradeText } from "../../core/plan/engine-upgrade.ts";
+import { runtimeText } from "../../core/plan/engine-upgrade.ts";
 import { pickViews } from "../../core/plan/pick.ts";
 import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
@@ -109,9 +109,12 @@ async function restore(
 }
 
 function describe(kept: KeptEngine): string {
-  const { to, packages, staying, hasOtherSettings } = kept;
+  const { from, to, packages, runtime, staying, hasOtherSettings } = kept;
   return [
-    packages.length > 0 ? upgradeText(kept) : to,
+    from === to
+      ? `${to}${packages.length > 0 && runtime.length === 0 ? " (the previous package)" : ""}`
+      : `${to} (from ${from})`,
+    ...runtime.map(runtimeText),
     ...(hasOtherSettings ? ["previous settings"] : []),
     ...staying.map((one) => `but not ${one}, which apt no longer has`),
   ].join(", ");

@@ -14,9 +14,10 @@ export function examinationScript(
 ): readonly string[] | undefined {
   const disk = `disk=${host.isDiskFull ? "20000000 12288" : "1000000 19012288"} 1000000 900000 /`;
   const reboot = host.awaitsReboot && host.boots === undefined ? ["reboot=yes"] : [];
+  const containerd = host.stuck === "containerd" ? ["containerd=silent"] : [];
   switch (title) {
     case "read the disks":
-      return [disk, ...reboot];
+      return [disk, ...reboot, ...containerd];
     case "check the disk":
       return reboot.length > 0 ? ["freeKiB=20000000", ...reboot] : undefined;
     case "look for newer packages":
@@ -27,6 +28,7 @@ export function examinationScript(
       return [
         disk,
         ...reboot,
+        ...containerd,
         ...["first", "last"].map((key) => `${key}=${nowMs / 1000}`),
         ...["nodeCertificate", "rootCertificate"].map((key) => `${key}=${btoa(certificatePem)}`),
         `engineCertificate=${host.files?.[certificateFile] ?? ""}`,

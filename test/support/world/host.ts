@@ -275,7 +275,11 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
         };
       });
       return said(folder, title, {});
+    case "bring containerd back":
+      if (host.stuck === "containerd") changeMachine(folder, name, () => ({ stuck: undefined }));
+      return said(folder, title, {});
     case "run a container": {
+      if (host.stuck) return { code: 124, stdout: "", stderr: "" };
       const settings = Buffer.from(host.files?.[daemonJsonFile] ?? "", "base64");
       if (!settings.includes("fluentd")) return said(folder, title, {});
       return {
@@ -360,6 +364,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
     case "restart the engine":
     case "start the engine":
       if (host.damage) return { code: 1, stdout: "", stderr: "Job for docker.service failed" };
+      if (host.stuck) changeMachine(folder, name, () => ({ stuck: undefined }));
       if (host.isEngineOff) changeMachine(folder, name, () => ({ isEngineOff: false }));
       return { code: 0, stdout: "", stderr: "" };
     case "create the gateway bridge":

@@ -10,6 +10,8 @@ import type { TrafficTraits, WorldBalancer } from "./balancer.ts";
 
 /** A machine of the world: what its provider keeps of it, and what happened on it. */
 export interface WorldMachine extends Host {
+  /** The part of its engine that starts no container until it is restarted. */
+  readonly stuck?: "containerd" | "dockerd" | undefined;
   /** The signed proof of its host key. */
   readonly proof?: string | undefined;
   readonly machine: Machine;

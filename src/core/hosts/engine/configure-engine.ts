@@ -216,15 +216,16 @@ async function untilItAnswers(context: StepContext, signal: AbortSignal): Promis
 
 function unreachable(
   { machine: { name }, canRecover }: Pick<StepContext, "machine" | "canRecover">,
-  { text, isAboutSwarm }: LastLog,
+  { text, isAboutSwarm, damaged }: LastLog,
   cause?: unknown,
 ): BeltError {
-  const isDamaged = canRecover === true && isAboutSwarm;
+  const isDamaged = canRecover === true && isAboutSwarm && damaged !== "tasks";
+  const next = damaged
+    ? "One of its files is damaged. To see the repair: belt doctor"
+    : `see why: belt ssh ${name} -- sudo journalctl -u docker -n 50`;
   return new BeltError("engine.unreachable", `${name}: the engine does not start: ${text}`, {
-    hint: isDamaged
-      ? "Recover the manager: belt recover"
-      : `see why: belt ssh ${name} -- sudo journalctl -u docker -n 50`,
-    retryable: !isDamaged,
+    hint: isDamaged ? "Recover the manager: belt recover" : next,
+    retryable: !isDamaged && !damaged,
     cause,
   });
 }

@@ -18,6 +18,7 @@ import {
   tlsGuardFile,
 } from "../steps/paths.ts";
 import { proxyDropIn } from "../steps/proxy.ts";
+import { logFunctions } from "./engine-log.ts";
 
 /** The port of the engine's TLS endpoint. */
 const tlsPort = 2376;
@@ -116,10 +117,6 @@ export interface Application {
   readonly hasSocket: boolean;
 }
 
-/** Prints the end of the engine's own log, with room for the trace of a panic, or else of its unit's log. */
-export const journalCommand = `said=$(journalctl -u docker.service -t dockerd -n 100 --no-pager -q -o cat 2>/dev/null)
-  printf '%s\\n' "\${said:-$(journalctl -u docker.service -n 5 --no-pager -q -o cat 2>/dev/null)}"`;
-
 /** The exit codes of {@link applicationScript}. */
 export const applicationFailures = { configurationRefused: 3, notStarted: 4 } as const;
 
@@ -157,9 +154,9 @@ export function applicationScript(application: Application): string {
 }
 
 /** `not_started` ends a script with what the engine said. */
-export const engineFunctions = `${digestFunction}${stageFunctions}
+export const engineFunctions = `${digestFunction}${stageFunctions}${logFunctions}
 not_started() {
-  ${journalCommand}
+  last_words docker
   exit ${applicationFailures.notStarted}
 }`;
 

@@ -15,6 +15,7 @@ import { eachGroup, groupSize } from "../peers.ts";
 import { type Path, type Peer, tryPorts } from "../ports.ts";
 import { type MachineReading, readMachine } from "../read-machine.ts";
 import { accessFault } from "./access.ts";
+import { damagedFile } from "./damaged-files.ts";
 import { engineFault, type Standing } from "./engine.ts";
 import { byHand, byRestart, fault } from "./fault.ts";
 import { lastResort } from "./last-resort.ts";
@@ -23,6 +24,7 @@ import { lostLargePackets } from "./packet-sizes.ts";
 import { pathFaults } from "./paths.ts";
 import { portFault, takenOn } from "./port-faults.ts";
 import { type Diagnosing, managersFirst, mayBeAsked, restartFailed, seenFaults, symptomOf } from "./symptoms.ts";
+import { beyondTried } from "./tried.ts";
 
 /** A machine that has answered. */
 export type Node = Peer & MachineReading & Standing & Pick<PresentView, "node">;
@@ -70,7 +72,9 @@ export async function climb(
   const unexplained = isQuorumExplained(observed, lower)
     ? []
     : first.filter((one) => one.node && mayBeCutOff(one) && symptoms.get(one.name));
-  if (!isThorough && unexplained.length === 0) return { faults: lower, nodes: [], paths: [], unable: new Map() };
+  const untried = (found: Finding) => beyondTried(context, observed, found);
+  if (!isThorough && unexplained.length === 0)
+    return { faults: lower.map(untried), nodes: [], paths: [], unable: new Map() };
 
   const others = await climbEach(
     context,
@@ -104,7 +108,7 @@ export async function climb(
     return [node.name, manager && (await lostLargePackets(node, manager, signal))] as const;
   });
   const narrow = new Map(await Promise.all(sized));
-  const faults = [...own, ...closed, ...lastResort(left, { nodes, paths, narrow, observed })];
+  const faults = [...own, ...closed, ...lastResort(left, { nodes, paths, narrow, observed })].map(untried);
   return { faults, nodes, paths, unable: new Map(tried.flatMap((one) => [...one.unable])) };
 }
 
@@ -167,7 +171,7 @@ async function climbOne(
   }
   const { journal, deps } = context;
   if (!role && !view.node) return { name };
-  const ofEngine = engineFault(node, node);
+  const ofEngine = engineFault(node, node, journal.state);
   // A manager without a leader is a member, and would keep the question waiting.
   const waits = observed.trouble?.kind === "no-quorum" && observed.trouble.machines.includes(name);
   if (ofEngine || waits) return { name, node, fault: ofEngine };
@@ -175,6 +179,13 @@ async function climbOne(
     const wasRestarted = restartFailed(journal.state, name);
     const expected = { ...node, wasRestarted, nodes: observed.nodes, swarmId: journal.state.swarmId };
     const local = await askEngine(context, view, signal);
+    const damage = local.state === "error" && damagedFile(node, node.isManager);
+    if (damage)
+      return {
+        name,
+        node,
+        fault: fault("engine.damaged", [name], `the engine on ${name} says "${local.error}"`, damage),
+      };
     return { name, node, fault: membershipFault(node, local, { ...expected, nowMs: deps.clock.now() }) };
   } catch (error) {
     signal.throwIfAborted();

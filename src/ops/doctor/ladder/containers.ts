@@ -1,3 +1,4 @@
+import { isRuntimeStuck } from "../../../core/hosts/probe-container.ts";
 import { belt, type Command, type Finding } from "../../../util/finding.ts";
 import type { FindingCode } from "../../../util/finding-codes.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
@@ -31,7 +32,9 @@ export function startFault(
           cause: `the log driver ${driver} does not exist there`,
           ...byHand(`install the driver, or correct log-driver, then run ${byRestart([name]).fix}`),
         }
-      : byHand(`fix the error that the engine reports. Engine log: ${engineLog([name])}`);
+      : isRuntimeStuck(why)
+        ? byRestart([name])
+        : byHand(`fix the error that the engine reports. Engine log: ${engineLog([name])}`);
   return fault(
     "container.not-starting",
     [name],

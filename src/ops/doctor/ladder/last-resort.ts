@@ -49,7 +49,7 @@ export function lastResort(
     const reaches = paths.some(({ from, use }) => from === name && use === "management");
     const measured = [
       `${symptom}, although its engine runs${reaches ? " and reaches the managers' ports" : ""}`,
-      ...(complaint ? [`the engine's last warning or error was "${complaint}"`] : []),
+      ...(complaint ? [`the engine's last error about the swarm was "${complaint}"`] : []),
       ...(observed.swarmError ? [observed.swarmError] : []),
     ];
     return fault(`${rung}.failed`, [name], measured.join("; "), restart);

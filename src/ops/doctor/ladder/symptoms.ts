@@ -6,6 +6,7 @@ import { isPresent, type PresentView } from "../../../core/plan/pick.ts";
 import type { JournalState } from "../../../state/journal/state.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { isAlive, isMember } from "../../../swarm/members.ts";
+import type { TaskDetails } from "../../../swarm/tasks/evidence.ts";
 import { belt, type Finding } from "../../../util/finding.ts";
 import { compressNames, subject } from "../../../util/ranges/ranges.ts";
 import { byHand, byUp, doubt, type Explanation, fault } from "./fault.ts";
@@ -36,6 +37,16 @@ export function symptomOf(view: MachineView, observed: Observed, history: Histor
   if (node.status === "down" || node.status === "disconnected")
     return `the managers list ${name} as ${node.status}${node.message && ` ("${node.message}")`}`;
   return isMember(node) && !isAlive(node) ? `the other managers do not reach ${name}` : undefined;
+}
+
+/** How long a task may take to start or stop before its node is asked, and for how long a failure counts; in milliseconds. */
+const taskMs = { slow: 10_000, recent: 120_000 };
+
+/** Whether a task is a reason to ask a ready node if it can start containers. `nowMs` is the leader's time. */
+export function isStuck({ state, desiredState, isEnding, error, updatedMs }: TaskDetails, nowMs: number): boolean {
+  if (/containerd|ttrpc|shim/.test(error) && !/OCI runtime/.test(error)) return nowMs - updatedMs < taskMs.recent;
+  const isStarting = state !== desiredState && /^(assigned|accepted|preparing|ready|starting)$/.test(state);
+  return (isStarting || (state === "running" && isEnding)) && nowMs - updatedMs > taskMs.slow;
 }
 
 /** Whether there is a host to ask. An existing one that failed has its error to show. */

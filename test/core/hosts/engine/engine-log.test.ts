@@ -41,5 +41,24 @@ it.each([
   ],
   ["nothing that tells", info, "no output", false],
 ])("an engine's last words: %s", (_, log, text, isAboutSwarm) => {
-  expect(lastLog(log)).toEqual({ text, isAboutSwarm });
+  expect(lastLog(log)).toMatchObject({ text, isAboutSwarm });
+});
+
+it("blames neither a warning nor an error that the engine has survived", () => {
+  const [warning, error] = ["warning", "error"].map((level) => `time="…" level=${level} msg="no DNS"`);
+  const [killed, exited] = ["docker.service was killed by SIGSEGV", "docker.service exited with code 1"];
+  expect(lastLog(`${error}\nended: ${killed}`).text).toBe(killed);
+  expect(lastLog(`${warning}\nended: ${exited}`).text).toBe(exited);
+  expect(lastLog(`${error}\nno bridge\nended: ${exited}`).text).toBe("no bridge");
+});
+
+it.each([
+  ["panic: page 3 already freed\ngo.etcd.io/bbolt.Open()\ngithub.com/moby/swarmkit/v2/agent.PutTask()", "tasks"],
+  ["failed to start daemon: error while opening volume store metadata database: invalid database", "volumes"],
+  ["failed to start daemon: Couldn't create reference store repository: EOF", "images"],
+  ["failed to start daemon: Error initializing network controller: iptables not found", undefined],
+  ["failed to open database file /var/lib/docker/buildkit/cache.db: timeout", undefined],
+  [panic, undefined],
+])("finds the damaged store, if there is one (%#)", (log, store) => {
+  expect(lastLog(log).damaged).toBe(store);
 });
