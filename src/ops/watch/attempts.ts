@@ -124,7 +124,8 @@ export async function conclusionsOf(
     if (isCut) return openMs >= patienceMs.other ? { name, attempt, failure: "it was interrupted" } : undefined;
     if (!subject.machine || !isUp(subject)) {
       if (subject.state === "held") return { name, attempt };
-      const lack = isOfSwarm(subject) ? "its node is not ready" : "it is not ready";
+      const unready = isOfSwarm(subject) ? "its node is not ready" : "it is not ready";
+      const lack = subject.state === "stalled" ? "it still starts no container" : unready;
       return isOverdue ? { name, attempt, failure: withFindings(lack, faultsOf(name)) } : undefined;
     }
     const wasProbed = failure?.startsWith(`no container runs on ${name}`);

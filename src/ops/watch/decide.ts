@@ -20,8 +20,8 @@ export interface Watched {
   readonly machine: Machine | undefined;
   /** Its swarm node. For a machine that is gone or has not joined, the leftover node of that name. */
   readonly node: SwarmNode | undefined;
-  /** `held` by an operator; `unclear` while the provider and the swarm disagree, or either does not know. */
-  readonly state: "well" | "held" | "unclear" | "down" | "gone" | "unjoined";
+  /** `held` by an operator; `unclear` while the provider and the swarm disagree, or either does not know; `stalled` if its node is ready, but its runtime is stuck. */
+  readonly state: "well" | "held" | "unclear" | "down" | "gone" | "unjoined" | "stalled";
 }
 
 /** Whether a machine belongs in the swarm. */
@@ -75,6 +75,8 @@ export interface Situation {
   readonly isEmpty: (node: SwarmNode) => boolean;
   /** What the diagnosis has last found on a machine. */
   readonly faultsOf: (name: string) => readonly FindingReport[];
+  /** Whether a machine starts no container, for a reason that a restart can end. */
+  readonly isStalled?: (name: string) => boolean;
   /** Absent while the machines outside the swarm are left alone. */
   readonly pulseOf?: Pulses["of"] | undefined;
   /** Sentences about the backups of a lost machine's volumes. */
@@ -104,11 +106,11 @@ const maxUnhealthyShare = 0.2;
 export function decide(situation: Situation, timers: Timers): Decision {
   const watched = watchedIn(situation);
   const verdicts = [...Map.groupBy(watched, ({ desired }) => desired.group)].flatMap(([group, all]) => {
-    const ill = all.filter(({ state }) => state === "down" || state === "gone" || state === "unjoined");
+    const ill = all.filter(({ state }) => ["down", "gone", "unjoined", "stalled"].includes(state));
     const unexplained = ill.filter((one) => !hasLeft(one, situation));
     const isHeld = unexplained.length > Math.ceil(all.length * maxUnhealthyShare);
     const down = unexplained.filter(
-      ({ state, machine }) => isHeld && state === "down" && machine?.state.kind !== "stopped",
+      ({ state, machine }) => isHeld && (state === "down" || state === "stalled") && machine?.state.kind !== "stopped",
     );
     const names = compressNames(down.map(({ desired }) => desired.name));
     const hold = `${unexplained.length} of the ${all.length} machines in group ${group} are unhealthy, which is too many to repair automatically, so the watcher does not restart ${names}. Find the cause: belt doctor`;
@@ -130,15 +132,18 @@ export function decide(situation: Situation, timers: Timers): Decision {
   return {
     watched,
     due,
-    lasting: watched.flatMap(({ desired, state }) =>
-      state === "well" || state === "held" ? [] : `machine ${desired.name}`,
-    ),
+    lasting: watched.flatMap((one) => (one.state === "well" || one.state === "held" ? [] : alertKey(one))),
     waits: verdicts.flatMap(({ wait }) => wait ?? []),
     alerts: new Map([...verdicts.flatMap(({ key, alert }) => (alert ? [[key, alert] as const] : [])), ...drained]),
   };
 }
 
-function watchedIn({ spec, observed, record, pulseOf }: Situation): readonly Watched[] {
+/** All watchers share the alerts of a `machine`, but each finds a stalled node at its own time. */
+export function alertKey({ desired, state }: Watched): string {
+  return `${state === "stalled" ? "unfit" : "machine"} ${desired.name}`;
+}
+
+function watchedIn({ spec, observed, record, pulseOf, isStalled }: Situation): readonly Watched[] {
   const views = new Map(observed.machines.map((view) => [view.name, view]));
   const left = new Map(looseNodes(observed).flatMap((node) => (machineOf(node) ? [[machineNameOf(node), node]] : [])));
   const isDropped = ({ name }: MachineSpec) => record.withheld?.without.includes(name);
@@ -161,7 +166,9 @@ function watchedIn({ spec, observed, record, pulseOf }: Situation): readonly Wat
         if (!machine) return !node || isDead(node) ? "gone" : "unclear";
         if (machine.state.kind === "removing") return "unclear";
         if (!own || machineOf(own) !== machine.id) return own && machine.given ? "unclear" : "unjoined";
-        return isDead(own) ? "down" : own.status === "ready" ? "well" : "unclear";
+        if (isDead(own)) return "down";
+        if (own.status !== "ready") return "unclear";
+        return isStalled?.(desired.name) ? "stalled" : "well";
       };
       return { desired, machine, node, state: state() };
     });
@@ -179,17 +186,24 @@ export function hasLeft({ desired, state }: Watched, { faultsOf, record, extras 
 }
 
 /** The least disruptive action that can fix the faults; `undefined` for a verified cause that no restart fixes. */
-function remedyFor({ desired, machine }: Watched, { faultsOf, record }: Situation): Repair["action"] | undefined {
+function remedyFor(
+  { desired, machine }: Watched,
+  { faultsOf, record, watch }: Situation,
+): Repair["action"] | undefined {
   if (machine?.state.kind === "stopped") return "start";
   const own = faultsOf(desired.name).filter(({ kind }) => kind === "problem");
   if (own.some(({ rung, cause, byUp }) => cause && !byUp && (rung === "paths" || rung === "membership")))
     return undefined;
+  // Only a restart leads to a replacement.
+  const mayReplace = watch.heal[desired.group] === "replace" && !desired.host;
+  if (!mayReplace && own.some(({ code }) => code === "engine.damaged")) return undefined;
   const isEngine = own.some(({ rung, byHand }) => !byHand && (rung === "engine" || rung === "membership"));
   return machine?.given || (isEngine && !record.tries[desired.name]?.restarts) ? "restart-engine" : "restart";
 }
 
 function factOf({ desired, state }: Watched, { spec, record }: Situation): string {
   if (state === "down") return "is down";
+  if (state === "stalled") return "is ready, but starts no container";
   if (isNodeSpec(desired)) return state === "gone" ? "is gone" : "is not in the swarm";
   if (state !== "gone") return "is not set up";
   const mayHaveKept = record.outside[desired.name]?.id && !desired.host && spec.balancer?.on !== desired.group;
@@ -210,7 +224,7 @@ function judge(subject: Watched, situation: Situation & { readonly isHeld: boole
   const { watch, record, settleMs } = situation;
   const { restarts = 0, creates = 0, restarted } = record.tries[name] ?? {};
   const heal = watch.heal[group] ?? "restart";
-  const key = `machine ${name}`;
+  const key = alertKey(subject);
   const fact = `${name} ${factOf(subject, situation)}`;
   const isCertain = state === "gone" && node !== undefined;
   const isLasting = timers.ageMs(`ill ${name}`) >= watch.restartAfterMs || isCertain || restarts + creates > 0;
@@ -237,6 +251,8 @@ function judge(subject: Watched, situation: Situation & { readonly isHeld: boole
   if (heal === "off") return leave(`automatic repair is off for the group ${group} (heal: off)`);
   const attempt = record.attempts[name];
   if (attempt && attempt.failure === undefined) return { key, wait: `${fact}; ${verbs[attempt.action].now}` };
+  // Its tasks may still serve, so the machine is never rebooted or replaced.
+  if (state === "stalled") return restarts >= maxAttempts ? givenUp() : after(backOff(restarts), "restart-engine");
   if (hasLeft(subject, situation)) {
     const left = `${name} ${node ? "has left" : "is not in"} the swarm; to bring it back: belt up`;
     return { key: `${key}: left`, wait: left, ...(isLasting && { alert: left }) };

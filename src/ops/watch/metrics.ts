@@ -1,6 +1,6 @@
 import type { Watched } from "./decide.ts";
 
-const states: readonly Watched["state"][] = ["well", "held", "unclear", "down", "gone", "unjoined"];
+const states: readonly Watched["state"][] = ["well", "held", "unclear", "down", "gone", "unjoined", "stalled"];
 
 /** What a watcher has seen and done, for Prometheus. */
 export class Metrics {

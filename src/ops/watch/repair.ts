@@ -1,6 +1,8 @@
 import { isNodeSpec } from "../../config/types.ts";
-import type { ClusterContext } from "../../core/context.ts";
+import { answerDeadlineMs, type ClusterContext } from "../../core/context.ts";
 import { lostDataNote } from "../../core/data/homes.ts";
+import { reviveContainerd } from "../../core/hosts/engine/containerd.ts";
+import { isRuntimeStuck, probeContainer } from "../../core/hosts/probe-container.ts";
 import type { ObservedSwarm } from "../../core/observe/observe.ts";
 import { enforce, judgeNode } from "../../core/plan/guards.ts";
 import { lostDataLabel, lostLabel } from "../../core/plan/owned-labels.ts";
@@ -27,6 +29,8 @@ import { removeMachines } from "../membership/destroy.ts";
 import { makeWorker } from "../membership/leave.ts";
 import { applyPower } from "../membership/power.ts";
 import { restartEngineOn } from "../membership/restart-engine.ts";
+import { faultOf } from "../rollout/health.ts";
+import { restartMachines } from "../rollout/restart.ts";
 import { namesOf, type Repair } from "./decide.ts";
 import { holdStranded } from "./hold-stranded.ts";
 import { isSeenOnDisks, mayHaveKept, requireSameVolumes } from "./note-data.ts";
@@ -51,6 +55,7 @@ export async function makeRepair(context: ClusterContext, repairing: Repairing, 
   const { action, desired, machine, node } = repair;
   const { name } = desired;
   const manager = observed.leader.managers;
+  if (repair.state === "stalled" && machine) return await unstall(context, machine, signal);
   if (["start", "restart", "restart-engine"].includes(action) && machine) {
     if (isNodeSpec(desired)) await holdStranded(context, { manager, coming: desired }, signal);
     return await restart(context, machine, repairing, signal);
@@ -125,6 +130,23 @@ async function createOutside(
   const [made] = await applyFile(context, { ...approval, only, save: async () => {} }, results, signal);
   if (made && results.failures.length === 0) await note({ id: made.id });
 }
+
+/** Brings containerd back, which stops no task. If that is not enough, restarts the engine with all guards of a node in service. */
+async function unstall(context: ClusterContext, machine: Machine, signal: AbortSignal): Promise<void> {
+  const connection = await context.sessions.connect(machine, answerDeadlineMs, signal);
+  await context.journal.around("power", machine.name, () => reviveContainerd(connection, signal));
+  const probe = () => faultOf(() => probeContainer(connection, signal), signal);
+  if (!(await probe())) return;
+  await context.deps.clock.sleep(reconnectMs, signal);
+  const fault = await probe();
+  if (!fault) return;
+  if (!isRuntimeStuck(fault.message)) throw fault;
+  const { failures } = await restartMachines(context, { ...cautious, names: [machine.name], engineOnly: true }, signal);
+  if (failures[0]) throw failures[0].error;
+}
+
+/** How long dockerd may take to connect to a new containerd, in milliseconds. */
+const reconnectMs = 5000;
 
 /** Restarts the engine, or the machine if it has a power switch. Its node is dead already, so the quorum loses nothing. */
 async function restart(

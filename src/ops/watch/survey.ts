@@ -39,6 +39,16 @@ export class Survey {
     return [...this.#found.others, ...this.#found.disks];
   }
 
+  /** Whether a machine starts no container, for a reason that a restart can end. */
+  isStalled(name: string): boolean {
+    return this.unfit.isStalled(name) || this.#hung.some(({ subject, byHand }) => subject === name && !byHand);
+  }
+
+  /** The faults of engines that the managers may not notice. */
+  get #hung(): readonly Condition[] {
+    return this.#found.others.filter(({ code }) => code === "engine.hung" || code === "engine.no-containerd");
+  }
+
   /** Asks what is due. Nodes are asked for their data also while another command holds the lock: its tasks move meanwhile. */
   async refresh(
     context: ClusterContext,
@@ -78,7 +88,12 @@ export class Survey {
     // Of thousands of nodes, few stay connected: each is asked for its data together with its disks.
     const visit = asksAll && mayWrite ? (machine: Machine) => ask(machine).catch(() => {}) : undefined;
     const [found] = await Promise.all([
-      this.#health(context, observed, { allDisks: asksAll, visit }, signal),
+      this.#health(
+        context,
+        observed,
+        { allDisks: asksAll, visit, suspects: this.#hung.flatMap(({ machines = [] }) => machines) },
+        signal,
+      ),
       this.pulses.refresh(context, observed, signal),
     ]);
     // Due reboots are read with the disks.
@@ -89,15 +104,19 @@ export class Survey {
     await workload();
     const { services, history } = this.workload;
     const extras = new Set(spec.extras?.map(({ name }) => name));
-    const due = [...unasked.values()].filter(
-      ({ machine, node }) =>
-        asksAll ||
-        isUnseen(node, this.workload) ||
-        (asksReplaceable && (spec.watch?.heal[machine.group] === "replace" || extras.has(machine.name))),
-    );
+    // Any question to these engines would hold up the round.
+    const answering = ready.filter(({ machine }) => !this.#hung.some(({ subject }) => subject === machine.name));
+    const due = answering
+      .filter(({ machine }) => unasked.has(machine.id))
+      .filter(
+        ({ machine, node }) =>
+          asksAll ||
+          isUnseen(node, this.workload) ||
+          (asksReplaceable && (spec.watch?.heal[machine.group] === "replace" || extras.has(machine.name))),
+      );
     // One that fails stays unseen, and so is never destroyed.
     if (mayWrite) await mapBounded(due, 8, ({ machine }) => ask(machine));
-    if (mayWrite && !isBusy) await this.unfit.refresh(context, ready, history, signal);
+    if (mayWrite && !isBusy) await this.unfit.refresh(context, answering, history, signal);
     const work = { services, tasks: history, nodes: observed.nodes ?? [] };
     if (mayWrite && !isBusy)
       await noteEndings(context, { manager, work, machines: () => observed }, signal).catch(() =>

@@ -1,10 +1,11 @@
 import { answerDeadlineMs, type ClusterContext } from "../../core/context.ts";
-import { probeContainer } from "../../core/hosts/probe-container.ts";
+import { isRuntimeStuck, probeContainer } from "../../core/hosts/probe-container.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
+import { isStuck } from "../doctor/ladder/symptoms.ts";
 
 /** How long a node that has passed is not tried again, in milliseconds: the fault was the service's. */
 const trustedMs = 600_000;
@@ -19,7 +20,7 @@ interface Trial {
   readonly failures: readonly string[];
 }
 
-/** The nodes that are ready and can start no container. One is tried when a task has failed to start on it. */
+/** The nodes that are ready and can start no container. One is tried when a task has failed to start on it, or is stuck there. */
 export class UnfitNodes {
   #trials = new Map<string, Trial>();
 
@@ -28,6 +29,13 @@ export class UnfitNodes {
     return [...this.#trials.values()].flatMap(({ name, failures: [why, again] }) =>
       again ? [[`unfit ${name}`, `${name} is ready, but ${why}. Next: belt doctor`] as const] : [],
     );
+  }
+
+  /** Whether both of a machine's last trials have failed in a way that a restart can end. */
+  isStalled(machine: string): boolean {
+    return this.#trials
+      .values()
+      .some(({ name, failures }) => name === machine && failures.filter(isRuntimeStuck).length > 1);
   }
 
   /** The subjects that may get an alert. */
@@ -43,7 +51,9 @@ export class UnfitNodes {
     signal: AbortSignal,
   ): Promise<void> {
     const atMs = deps.clock.elapsed();
-    const unstarted = history.filter(isUnstarted).toSorted((a, b) => a.atMs - b.atMs);
+    const unstarted = history
+      .filter((task) => isUnstarted(task) || isStuck(task, deps.clock.now()))
+      .toSorted((a, b) => a.atMs - b.atMs);
     const newest = new Map(unstarted.map(({ nodeId, id }) => [nodeId, id]));
     this.#trials = new Map([...this.#trials].filter(([id]) => ready.some(({ node }) => node.id === id)));
     await mapBounded(ready, 8, async ({ machine, node }) => {

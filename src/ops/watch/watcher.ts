@@ -449,6 +449,7 @@ export class Watcher implements AsyncDisposable {
       backupsOf: (name: string) => this.#volumeBackups.advice(name),
       isEmpty: (node: SwarmNode) => isSeenEmpty(node, workload.history),
       faultsOf: this.#faultsOf,
+      isStalled: (name: string) => this.#survey.isStalled(name),
       pulseOf: this.#healsOutside ? this.#survey.pulses.of : undefined,
     };
     const healing = decide(situation, this.#timers);

@@ -4,7 +4,7 @@ import { digest } from "../../util/digest.ts";
 import { belt, type FindingReport, findingLine } from "../../util/finding.ts";
 import type { Condition } from "../doctor/condition.ts";
 import { subjectOf, type Wrong, withFindings } from "./alerts.ts";
-import type { Decision } from "./decide.ts";
+import { alertKey, type Decision } from "./decide.ts";
 import type { Timers } from "./timers.ts";
 
 /** How long a condition lasts before it is alerted, unless the decision has its own time, in milliseconds. */
@@ -60,9 +60,10 @@ export function wrongIn({ alerts, watched, due, lasting }: Decision, known: Know
     .map((one) => [keyOf(one), findingLine(one)] as const);
   const hindered = due
     .filter(({ action }) => hindrance && action !== "add" && action !== "remove")
-    .map(({ desired, reason }) => [`machine ${desired.name}`, `${reason}; ${hindrance}`] as const);
+    .map((one) => [alertKey(one), `${one.reason}; ${hindrance}`] as const);
   const explained = [...alerts, ...hindered].map(
-    ([key, text]) => [key, withFindings(text, faultsOf(/^machine (.+)/.exec(subjectOf(key))?.[1] ?? ""))] as const,
+    ([key, text]) =>
+      [key, withFindings(text, faultsOf(/^(?:machine|unfit) (.+)/.exec(subjectOf(key))?.[1] ?? ""))] as const,
   );
   const found = [...others, ...(listError ? [["provider", listError] as const] : [])];
   const subjects = new Set([...found.map(([key]) => key), ...lasting, ...known.lasting]);
