@@ -22,7 +22,7 @@ export type FindingCode =
   | `disks.${"full" | "nearly-full"}`
   | `dns.${"missing" | "dead-address" | "other-zone"}`
   | `drifted.${"machine" | "engine" | "role" | "data-path-port" | "address-pools"}`
-  | `engine.${"stopped" | "hung" | "api-error" | "no-containerd"}`
+  | `engine.${"stopped" | "hung" | "damaged" | "api-error" | "no-containerd"}`
   | `engines.${"known-fault" | "outdated-runtime" | "disabled" | "mtu-too-large" | "no-default-mtu"}`
   | `engines.${"unrotated-logs" | "upgrade-cuts-overlays"}`
   | `host.${"boot-settings" | "bridge-overlap" | "drops-input" | "live-restore" | "same-machine-id" | "unread-swarm"}`

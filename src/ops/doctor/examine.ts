@@ -27,6 +27,7 @@ import { outsideFault } from "./ladder/outside.ts";
 import { ingressWarnings, takenOn } from "./ladder/port-faults.ts";
 import { wrongSource } from "./ladder/sources.ts";
 import { byOperator, type Diagnosing, mayBeAsked } from "./ladder/symptoms.ts";
+import { beyondTried } from "./ladder/tried.ts";
 import { judgeBoot, judgeClocks, judgeReboots, notChecked } from "./machine-findings.ts";
 import { tryContainers } from "./overlay.ts";
 import { eachGroup } from "./peers.ts";
@@ -107,7 +108,7 @@ export async function examine(
       "certificates",
       unread.map(({ name }) => [name, "the swarm certificate cannot be read"]),
     ),
-    ...(await examineTraffic(context, observed, climbed, signal)),
+    ...(await examineTraffic(context, observed, climbed, signal)).map((one) => beyondTried(context, observed, one)),
   ];
   const texts = { ...checks, engines: soundEnginesText(observed) };
   if (context.spec.engine.proxy)

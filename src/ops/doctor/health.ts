@@ -4,7 +4,8 @@ import { dataFindings } from "../../core/health/data.ts";
 import type { Picture } from "../../core/health/picture.ts";
 import { serviceFindings } from "../../core/health/services.ts";
 import { expiriesInFolder, expiriesInLabels, judgeExpiries } from "../../core/hosts/certificate-expiry.ts";
-import { diskScript, disksIn, judgeDisks } from "../../core/hosts/disks.ts";
+import { diskScript, diskSeconds, disksIn, judgeDisks } from "../../core/hosts/disks.ts";
+import { containerdLines } from "../../core/hosts/engine/containerd.ts";
 import { needsRebootIn, rebootLines } from "../../core/hosts/packages/reboot.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
 import type { Observed } from "../../core/observe/observed.ts";
@@ -12,19 +13,19 @@ import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { sharesReads } from "../../core/observe/shared-reads.ts";
 import { healthLine, swarmHealth } from "../../core/plan/swarm-health.ts";
 import type { Machine } from "../../providers/provider.ts";
-import type { TaskRecord } from "../../swarm/engine.ts";
+import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { type Finding, problem } from "../../util/finding.ts";
 import { keyFindings } from "./keys.ts";
 import { diagnose } from "./ladder/diagnose.ts";
-import { type Diagnosing, unfinished } from "./ladder/symptoms.ts";
+import { type Diagnosing, isStuck, unfinished } from "./ladder/symptoms.ts";
 import { judgeReboots } from "./machine-findings.ts";
 
 type Context = Diagnosing & Pick<ClusterContext, "folder" | "stale" | "unlockKeys">;
 
 /** How thoroughly a cluster's health is read. */
 export interface HealthOptions {
-  /** Whether to ask all nodes for their disks and due reboots, with a connection to each. By default, only where tasks failed for lack of space. */
+  /** Whether to ask all nodes for their disks, containerd and due reboots, with a connection to each. By default, only where tasks are stuck, or failed for lack of space. */
   readonly allDisks?: boolean;
   /** The answer of a call of `Cluster.balancer` that is under way, so that the balancer is not asked twice. */
   readonly balancer?: Promise<BalancerStatus | undefined>;
@@ -34,6 +35,8 @@ export interface HealthOptions {
 
 /** The same, for a caller that has its own questions for the machines. */
 export interface HealthReading extends HealthOptions {
+  /** Machines to diagnose even without a symptom. */
+  readonly suspects?: readonly string[];
   /** Runs after a machine's disks were read, while it is still connected. Must not reject. */
   readonly visit?: ((machine: Machine) => Promise<void>) | undefined;
 }
@@ -45,21 +48,29 @@ const maxAtOnce = 32;
 export async function healthOf(
   context: Context,
   observed: Observed,
-  { allDisks = false, visit, picture }: HealthReading & { readonly picture: Promise<Picture> },
+  { allDisks = false, suspects = [], visit, picture }: HealthReading & { readonly picture: Promise<Picture> },
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
   const [faults, { services }, data] = await Promise.all([
-    diagnose(context, observed, [], signal),
+    diagnose(context, observed, suspects, signal),
     picture,
     picture.then((seen) => dataFindings(context, seen, signal)),
   ]);
   const history = [...services.tasks.values()].flat();
-  const disks = await hostFindingsOf(context, observed, { history: allDisks ? undefined : history, visit }, signal);
-  // A node whose disks cannot be read has a fault that the swarm does not see.
+  const { disks, stalled } = await hostFindingsOf(
+    context,
+    observed,
+    { history: allDisks ? undefined : history, visit },
+    signal,
+  );
+  // A node whose disks cannot be read, or whose containerd is silent, has a fault that the swarm does not see.
   const told = new Set(faults.flatMap(({ machines = [] }) => machines));
-  const unread = disks.flatMap(({ severity, machines = [] }) => (severity === "unknown" ? machines : []));
+  const unread = [
+    ...stalled,
+    ...disks.flatMap(({ severity, machines = [] }) => (severity === "unknown" ? machines : [])),
+  ];
   const hasUndiagnosed = unread.some((name) => !told.has(name));
-  const found = hasUndiagnosed ? await diagnose(context, observed, unread, signal) : faults;
+  const found = hasUndiagnosed ? await diagnose(context, observed, [...suspects, ...unread], signal) : faults;
   const closed = new Set(found.flatMap(({ machines = [] }) => machines));
   const diskFindings = disks.filter(
     ({ severity, machines = [] }) => severity !== "unknown" || !machines.some((name) => closed.has(name)),
@@ -88,18 +99,24 @@ function managerFindings(observed: Observed): readonly Finding[] {
 async function hostFindingsOf(
   context: Context,
   observed: Observed,
-  { history, visit }: Pick<HealthReading, "visit"> & { readonly history: readonly TaskRecord[] | undefined },
+  { history, visit }: Pick<HealthReading, "visit"> & { readonly history: readonly TaskDetails[] | undefined },
   signal: AbortSignal,
-): Promise<readonly Finding[]> {
-  const { machines, timeoutMs = readingDeadlineMs } = observed;
+): Promise<{ readonly disks: readonly Finding[]; readonly stalled: readonly string[] }> {
+  const { machines, timeoutMs = readingDeadlineMs, leaderNowMs = context.deps.clock.now() } = observed;
+  const ready = new Set(machines.flatMap(({ node }) => (node?.status === "ready" ? node.id : [])));
+  const waiting = (history ?? []).filter((task) => ready.has(task.nodeId) && isStuck(task, leaderNowMs));
+  const stuck = [...new Set(waiting.map(({ nodeId }) => nodeId))].slice(0, maxAtOnce);
+  const stalled: string[] = [];
   const full = history && new Set(history.flatMap(({ error, nodeId }) => (/no space left/i.test(error) ? nodeId : [])));
   const asked = machines.flatMap(({ machine, node }) =>
-    machine && node?.status === "ready" && (full?.has(node.id) ?? true) ? [machine] : [],
+    machine && node?.status === "ready" && (!full || full.has(node.id) || stuck.includes(node.id)) ? [machine] : [],
   );
   const results = await mapBounded(asked, maxAtOnce, async (machine) => {
     const connection = await context.sessions.connect(machine, Math.max(timeoutMs, readingDeadlineMs), signal);
-    const fields = await mustRunScript(connection, diskScript(connection, rebootLines), signal);
-    await visit?.(machine);
+    const script = diskScript(connection, rebootLines + containerdLines(diskSeconds(connection)));
+    const fields = await mustRunScript(connection, script, signal);
+    if (fields.has("containerd")) stalled.push(machine.name);
+    else await visit?.(machine);
     return { name: machine.name, disks: disksIn(fields), needsReboot: needsRebootIn(fields) };
   });
   signal.throwIfAborted();
@@ -107,7 +124,8 @@ async function hostFindingsOf(
   const read = results.map((result, index) =>
     result.status === "fulfilled" ? result.value : { name: asked[index]?.name ?? "", disks: [], needsReboot: false },
   );
-  return [...read.flatMap(({ name, disks }) => judgeDisks(name, disks)), ...judgeReboots([...read, ...others])];
+  const found = read.flatMap(({ name, disks }) => judgeDisks(name, disks));
+  return { disks: [...found, ...judgeReboots([...read, ...others])], stalled };
 }
 
 /** The answers of the hosts that `belt status` asks in any case: the managers, and those with belt's firewall. */

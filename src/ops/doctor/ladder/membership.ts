@@ -62,7 +62,7 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
   if (local.state === "error") return found(whyFailed(reading, local, expected));
   const isReady = nodes?.some(({ id, status }) => id === local.nodeId && status === "ready");
   if (!isReady || reading.hasJustStarted || reading.listening.includes(gossipPort)) return undefined;
-  const words = reading.complaint && `, and its last warning or error was "${reading.complaint}"`;
+  const words = reading.complaint && `, and its last error about the swarm was "${reading.complaint}"`;
   const deaf = `the engine on ${name} does not listen on ${gossipPort}/tcp, which overlay networks need${words}`;
   return fault("membership.no-gossip", [name], deaf, expected.restart);
 }
