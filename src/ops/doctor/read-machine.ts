@@ -84,11 +84,11 @@ ${rebootLines}
 ${logFunctions}
 ${containerdLines(engineSeconds)}
 say root "$root"
-[ "$containerd" != off ] || [ "$(systemctl show -P ActiveState containerd)" = inactive ] || say containerdLog "$(last_words containerd | base64 -w0)"
+[ "$containerd" != off ] || [ "$(systemctl show --value -p ActiveState containerd)" = inactive ] || say containerdLog "$(last_words containerd | base64 -w0)"
 unit=$(systemctl show -p LoadState,ActiveState,SubState,UnitFileState,Result,ExecMainCode,ExecMainStatus,MainPID,ExecStart docker.service)
 has() { echo "$unit" | grep -qx "$1"; }
 pid=$(echo "$unit" | sed -n 's/^MainPID=//p')
-if has SubState=start && has Result=success && [ "$(systemctl show -P NRestarts docker.service)" = 0 ]; then say engine starting
+if has SubState=start && has Result=success && [ "$(systemctl show --value -p NRestarts docker.service)" = 0 ]; then say engine starting
 elif ! has ActiveState=active; then say engine stopped
 elif [ -n "$containerd" ]; then :
 elif ! command -v docker >/dev/null; then say engine no-client

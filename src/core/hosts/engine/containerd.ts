@@ -7,8 +7,8 @@ import { mustRunScript, secondsFor } from "../steps/script.ts";
  */
 export const containerdLines = (seconds: number): string => `
 containerd=
-socket=$(systemctl show -P ExecStart docker.service 2>/dev/null | sed -n 's/.*--containerd[= ]\\([^ ;]*\\).*/\\1/p')
-runtime=$(systemctl show -P MainPID containerd.service 2>/dev/null)
+socket=$(systemctl show --value -p ExecStart docker.service 2>/dev/null | sed -n 's/.*--containerd[= ]\\([^ ;]*\\).*/\\1/p')
+runtime=$(systemctl show --value -p MainPID containerd.service 2>/dev/null)
 if [ -z "$socket" ]; then :
 elif [ ! -S "$socket" ]; then containerd=off
 elif grep -qs '^State:[[:space:]]*T' "/proc/$runtime/status"; then containerd=paused

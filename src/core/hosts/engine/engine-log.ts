@@ -9,11 +9,11 @@ import { runScript } from "../steps/script.ts";
 export const logFunctions = `
 run_log() (
   of=$1; shift
-  journalctl -b -q -o cat --no-pager "$@" "_SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID $of)" \\
-    + "_PID=$(systemctl show -P ExecMainPID $of)" SYSLOG_IDENTIFIER=dockerd SYSLOG_IDENTIFIER=containerd 2>/dev/null
+  journalctl -b -q -o cat --no-pager "$@" "_SYSTEMD_INVOCATION_ID=$(systemctl show --value -p InvocationID $of)" \\
+    + "_PID=$(systemctl show --value -p ExecMainPID $of)" SYSLOG_IDENTIFIER=dockerd SYSLOG_IDENTIFIER=containerd 2>/dev/null
 )
 last_words() (
-  if [ "$(systemctl show -P Result $1.socket)" = resources ]; then
+  if [ "$(systemctl show --value -p Result $1.socket)" = resources ]; then
     echo "ended: $1.socket cannot listen on one of its addresses"; exit
   fi
   is() { echo "$state" | sed -n "s/^$1=//p"; }
