@@ -39,6 +39,6 @@ export async function throughElection<T>(clock: Clock, signal: AbortSignal, call
 /** No manager answers, or none but `except`. */
 export function noManager(why: string, except = ""): BeltError {
   return new BeltError("swarm.no-leader", `no ${except === "" ? "" : "other "}manager answers: ${why}`, {
-    hint: "More than half of the managers must be running. To see what is wrong: belt status",
+    hint: "To see what is wrong: belt status",
   });
 }

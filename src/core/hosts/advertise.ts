@@ -48,7 +48,7 @@ export function advertiseAddress(advertise: string, machine: Machine, facts: Hos
     throw throughTunnel(machine.name, desired, facts);
   if (machine.given && advertise === "private" && facts.swarmState)
     throw new BeltError("host.unfit", `${machine.name} no longer has the address ${desired} (found: ${there})`, {
-      hint: "Correct its privateAddress in the cluster file, then run belt up to give the swarm the new address.",
+      hint: "Correct its privateAddress in the cluster file, then run the same command again.",
     });
   if (!machine.given && advertise === "private" && desired === machine.privateAddress)
     throw new BeltError(

@@ -10,18 +10,24 @@ const chain = "BELTKIT-FORMER";
 /** How long a redirection lasts if nobody ends it, in seconds. */
 const longest = 180;
 
-/** The rules end with the service, also if this process is killed. */
+/** Marks belt's own routes. No routing daemon uses this number. */
+const routeMark = "proto 237";
+
+/** The rules end with the service, also if this process is killed. A connection without a route would fail before it met them. */
 const redirectScript = `
 tables=$1 to=$2 port=$3
 shift 3
 in="PREROUTING -p tcp --dport ${managementPort} -m addrtype --dst-type LOCAL -j REDIRECT --to-ports $port"
 end="$tables -w -t nat -D OUTPUT -j ${chain}; $tables -w -t nat -F ${chain}; $tables -w -t nat -X ${chain}"
 [ -z "$port" ] || end="$end; $tables -w -t nat -D $in"
+for from; do end="$end; ip route del $from ${routeMark}"; done
+link=$(ip -o route get "$(echo "\${to%:*}" | tr -d '[]')" | sed -n 's/.* \\(dev [^ ]*\\).* \\(src [^ ]*\\).*/\\1 \\2/p')
 systemctl stop ${unit} 2>/dev/null
 sh -c "$end" 2>/dev/null
 systemd-run --quiet --collect --unit=${unit} -p "ExecStopPost=-/bin/sh -c '$end'" sleep ${longest} || exit 1
 "$tables" -w -t nat -N ${chain} || exit 1
 for from; do
+  ip route get "$from" >/dev/null 2>&1 || ip route add "$from" $link ${routeMark}
   "$tables" -w -t nat -A ${chain} -d "$from" -p tcp --dport ${managementPort} -j DNAT --to-destination "$to" || exit 1
 done
 "$tables" -w -t nat -I OUTPUT -j ${chain} || exit 1

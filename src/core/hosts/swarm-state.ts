@@ -4,7 +4,7 @@ import type { Connection } from "../../ssh/connection.ts";
 import { unlockedNodeKey } from "../../swarm/node-key.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { Secret } from "../../util/secret.ts";
-import { decodedField, mustRunScript } from "./steps/script.ts";
+import { decodedField, field, mustRunScript } from "./steps/script.ts";
 
 /** Where engines keep their data unless they are told otherwise. */
 export const usualRoot = "/var/lib/docker";
@@ -244,4 +244,45 @@ systemctl start docker.service`;
 export async function restartOutsideSwarm(connection: Connection, signal: AbortSignal): Promise<void> {
   const script = { title: "restart the engine outside of its swarm", text: dormantScript, deadlineMs: 180_000 };
   await mustRunScript(connection, script, signal);
+}
+
+/** Where a node looks for its managers, each `host:port`, and its engine's data folder. @throws BeltError `ssh.*` */
+export async function readKnownManagers(
+  connection: Connection,
+  signal: AbortSignal,
+): Promise<{ readonly managers: readonly string[]; readonly rootFolder: string }> {
+  const text = `${findRoot}\nsay root "$root"\nsay managers "$(base64 -w0 "$root/swarm/state.json" 2>/dev/null)"`;
+  const fields = await mustRunScript(connection, { title: "read the list of managers", readOnly: true, text }, signal);
+  const found = (decodedField(fields, "managers") ?? "").matchAll(/"addr":"([^"]+)"/g);
+  return { managers: [...found].flatMap(([, at]) => at ?? []), rootFolder: field(fields, "root") };
+}
+
+/** Only a whole copy gets its name. A part that is gone already was copied by an interrupted run. */
+const moveScript = `${findRoot}
+systemctl stop docker.socket
+systemctl stop docker.service || exit 1
+cd "$root" || exit 1
+if [ -n "$1" ] && [ -e "swarm/$1" ]; then
+  rm -rf swarm.copying && cp -a --sparse=always swarm/ swarm.copying && mv swarm.copying "swarm.aside-$(date +%s)" || exit 1
+  rm -rf "swarm/$1" || exit 1
+fi
+[ -z "$2" ] || { printf %s "$2" >swarm/state.json.new && mv swarm/state.json.new swarm/state.json; }`;
+
+/** How an engine's swarm state differs at its next start. */
+interface StateEdit {
+  /** The part to remove, once a copy of the whole state is set aside. */
+  readonly without?: "docker-state.json" | "raft";
+  /** The managers to look for, with the ids of their nodes. */
+  readonly managers?: readonly { readonly id: string; readonly address: string }[];
+}
+
+/** Stops an engine, and edits its swarm state. @throws BeltError `ssh.*` */
+export async function stopForMove(
+  connection: Connection,
+  { without, managers }: StateEdit,
+  signal: AbortSignal,
+): Promise<void> {
+  const peers = managers && JSON.stringify(managers.map(({ id, address }) => ({ node_id: id, addr: address })));
+  const script = { title: "prepare the engine for new addresses", text: moveScript, deadlineMs: 180_000 };
+  await mustRunScript(connection, { ...script, args: [without ?? "", peers ?? ""] }, signal);
 }

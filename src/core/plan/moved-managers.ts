@@ -1,11 +1,11 @@
-import type { ClusterSpec } from "../../config/types.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { isAlive, isManager } from "../../swarm/members.ts";
+import { hostIn } from "../../swarm/ports.ts";
+import { majorityOf } from "../../swarm/quorum.ts";
 import { BeltError } from "../../util/errors.ts";
-import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import type { Observed } from "../observe/observed.ts";
+import type { MachineView, Observed } from "../observe/observed.ts";
 
 /** A manager whose host no longer has the address at which the others expect it. */
 export interface MovedManager {
@@ -17,36 +17,48 @@ export interface MovedManager {
 export function movedManagers({ machines }: Pick<Observed, "machines">): readonly MovedManager[] {
   return machines.flatMap(({ name, machine, node, former = [] }) => {
     const known = [...(node ? [node] : []), ...former].find(isManager);
-    return known && hasMoved(machine) ? [{ name, node: known }] : [];
+    // Another folder may have moved it already.
+    const isThere =
+      known &&
+      isAlive(known) &&
+      machine?.privateAddress !== machine?.given?.formerAddress &&
+      hostIn(known.manager?.address ?? "") === machine?.privateAddress;
+    return known && hasMoved(machine) && !isThere ? [{ name, node: known }] : [];
   });
 }
 
-/**
- * The error for managers that moved without another one that could take them back: their engines would not become managers again after
- * a restart. `undefined` if there are none. Pure.
- */
-export function strandedManagers(spec: ClusterSpec, observed: Observed): BeltError | undefined {
-  const { nodes, machines, swarmKnown = false } = observed;
-  const named = new Set(spec.machines.flatMap(({ name, role }) => (role === "manager" ? [name] : [])));
-  const moved = new Set(
-    nodes
-      ? movedManagers(observed).map(({ name }) => name)
-      : machines.flatMap(({ name, machine }) => (swarmKnown && named.has(name) && hasMoved(machine) ? [name] : [])),
+/** The managers that moved, if too few are left in place to take them back: only `recover` can move such a swarm. Pure. */
+export function renumberedManagers(observed: Observed): readonly MachineView[] {
+  const { nodes, machines, swarmKnown } = observed;
+  if (nodes) {
+    const moved = movedManagers(observed);
+    if (nodes.some((one) => isAlive(one) && moved.every(({ node }) => node.id !== one.id))) return [];
+    return machines.filter((view) => moved.some(({ name }) => name === view.name));
+  }
+  const managers = machines.filter(({ role }) => role === "manager");
+  const stayed = managers.filter(({ machine }) => machine?.state.kind === "running" && !hasMoved(machine));
+  if (!swarmKnown || stayed.length >= majorityOf(managers.length)) return [];
+  return managers.filter(({ machine }) => hasMoved(machine));
+}
+
+/** The error for managers that moved while no other one works: a restart would not make them managers again. Pure. */
+export function strandedManagers(observed: Observed): BeltError | undefined {
+  const { nodes, machines, swarmKnown } = observed;
+  const moved = nodes
+    ? renumberedManagers(observed)
+    : machines.filter(({ role, machine }) => swarmKnown && role === "manager" && hasMoved(machine));
+  if (moved.length === 0) return undefined;
+  const were = moved.map(({ name, machine }) => `${name} no longer has the address ${machine?.given?.formerAddress}`);
+  const stale = moved.flatMap(({ name, machine }) =>
+    machine?.privateAddress === machine?.given?.formerAddress ? name : [],
   );
-  const ids = new Set(movedManagers(observed).map(({ node }) => node.id));
-  if (moved.size === 0 || nodes?.some((node) => isAlive(node) && !ids.has(node.id))) return undefined;
-  const were = machines.flatMap(({ name, machine }) =>
-    moved.has(name) ? [`${name} no longer has the address ${machine?.given?.formerAddress}`] : [],
-  );
-  const names = [...moved];
-  const restarts = names.map((name) =>
-    quoteCommand(["belt", "ssh", name, "--", "sudo", "systemctl", "restart", "docker"]),
-  );
+  const first = stale.length > 0 ? `Correct the privateAddress of ${compressNames(stale)} in the cluster file. ` : "";
   return new BeltError("host.unfit", `${were.join(", ")}, and the swarm has no other working manager to rejoin`, {
-    hint: `Give ${compressNames(names)} the previous address back permanently, also as the source address of outgoing traffic. Then: ${restarts.join("; ")}`,
+    hint: `${first}To move the swarm to its new addresses, with its services, secrets and volumes: belt recover`,
   });
 }
 
-function hasMoved(machine: Machine | undefined): boolean {
+/** Whether a host has lost the address with which this folder last brought it up. */
+export function hasMoved(machine: Machine | undefined): boolean {
   return machine?.given?.formerAddress !== undefined;
 }

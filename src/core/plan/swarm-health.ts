@@ -1,10 +1,12 @@
 import type { MachineState } from "../../providers/provider.ts";
 import { isAlive, isMember, membersOf } from "../../swarm/members.ts";
 import { faultToleranceOf, majorityOf } from "../../swarm/quorum.ts";
+import { isBeltError } from "../../util/errors.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
-import { compressNames } from "../../util/ranges/ranges.ts";
+import { compressNames, subject } from "../../util/ranges/ranges.ts";
 import type { MachineView, Observed } from "../observe/observed.ts";
 import { nodeName } from "./findings.ts";
+import { hasMoved, renumberedManagers } from "./moved-managers.ts";
 import type { SwarmHealth } from "./planned.ts";
 
 /** Whether the swarm needs no attention. */
@@ -18,11 +20,14 @@ export function swarmHealth(observed: Observed): SwarmHealth {
   if (nodes) return healthOf(nodes, observed);
   const managers = observed.machines.filter((view) => view.role === "manager" && view.machine);
   const stopped = managers.filter(({ machine }) => machine?.state.kind === "stopped").map(({ name }) => name);
-  const moved = managers.filter(({ machine }) => machine?.given?.formerAddress !== undefined).map(({ name }) => name);
+  const moved = managers.filter(({ machine }) => hasMoved(machine)).map(({ name }) => name);
   const late = managers.filter(({ machine }) => isLate(machine?.state)).map(({ name }) => name);
   const absent = { stopped, moved, ...(late.length > 0 && { late }) };
   switch (trouble?.kind) {
     case "locked":
+      // Unlocked, they would still not find each other.
+      if (renumberedManagers(observed).length > 0)
+        return { kind: "silent", why: `${subject(trouble.machines, "is", "are")} locked`, ...absent };
       return { kind: "locked", machines: trouble.machines };
     case "no-quorum": {
       const [count, answering] = [Math.max(trouble.managers, managers.length), trouble.machines.length];
@@ -59,7 +64,7 @@ export function healthLine(health: SwarmHealth): string | undefined {
       const { managers, nodes, missing } = health;
       const not = (names: readonly string[]): string => (names.length === 0 ? "" : ` (not ${compressNames(names)})`);
       const late = missing.filter((name) => !managers.silent.includes(name));
-      const fix = health.isShort ? ": belt recover" : "";
+      const fix = movedText(health.moved) ?? (health.isShort ? ": belt recover" : "");
       return `swarm: ${managers.answering} of ${managers.count} managers answer${not(managers.silent)}, ${managers.mayFail} may fail · ${nodes.ready} of ${nodes.count} nodes ready${not(late)}${fix}`;
     }
     case "quorum-lost": {
@@ -71,16 +76,16 @@ export function healthLine(health: SwarmHealth): string | undefined {
     case "locked":
       return `swarm: locked: ${compressNames(health.machines)} waits for the unlock key: belt swarm unlock`;
     case "silent":
+      if (health.isShutOut) return `swarm: unknown, because belt cannot log in to any manager (${health.why})`;
       if (health.expired) return `swarm: ${health.why}: belt recover`;
       return `swarm: no manager answers (${health.why})${movedText(health.moved) ?? lateText(health.late) ?? "; if this persists: belt recover"}`;
   }
 }
 
-/** Managers that find each other again need no recovery. */
-function movedText(names: readonly string[]): string | undefined {
+function movedText(names: readonly string[] = []): string | undefined {
   if (names.length === 0) return undefined;
   const have = names.length === 1 ? "has a new address" : "have new addresses";
-  return `, and ${compressNames(names)} ${have}: belt plan`;
+  return `, and ${compressNames(names)} ${have}: belt recover`;
 }
 
 function isLate(state: MachineState | undefined): boolean {
@@ -102,8 +107,10 @@ function healthOf(nodes: NonNullable<Observed["nodes"]>, observed: Observed): Sw
   const late = nodes.filter(({ status }) => status !== "ready");
   const bad = nodes.filter((node) => late.includes(node) || (isMember(node) && !isAlive(node)));
   const namesOf = (some: typeof nodes) => some.map((node) => nodeName(node, observed));
+  const moved = renumberedManagers(observed).map(({ name }) => name);
   return {
-    kind: bad.length === 0 ? "healthy" : "degraded",
+    kind: bad.length + moved.length === 0 ? "healthy" : "degraded",
+    ...(moved.length > 0 && { moved }),
     managers: {
       count: members.length,
       answering,
@@ -112,6 +119,7 @@ function healthOf(nodes: NonNullable<Observed["nodes"]>, observed: Observed): Sw
     },
     // A manager without a vote was lost when the swarm was rebuilt.
     isShort:
+      moved.length > 0 ||
       answering < members.length ||
       nodes.some((node) => node.role === "manager" && !isMember(node) && node.hostname !== ""),
     nodes: { count: nodes.length, ready: nodes.length - late.length },
@@ -121,7 +129,7 @@ function healthOf(nodes: NonNullable<Observed["nodes"]>, observed: Observed): Sw
 
 function silent(
   managers: readonly MachineView[],
-  { swarmError }: Observed,
+  { swarmError, trouble }: Observed,
   absent: Pick<Extract<SwarmHealth, { kind: "silent" }>, "late" | "moved" | "stopped">,
 ): SwarmHealth {
   // A stopped manager does not answer: if a majority is stopped, the quorum is lost.
@@ -130,5 +138,9 @@ function silent(
   if (count > 0 && left < majorityOf(count))
     return { kind: "quorum-lost", managers: { count, answering: 0 }, ...absent };
   const why = count === 0 ? "their machines no longer exist" : (swarmError ?? "no manager was asked");
-  return { kind: "silent", why, ...absent };
+  const refuses = ({ name, machine }: MachineView) =>
+    machine?.state.kind === "failed"
+      ? isBeltError(machine.state.error, "ssh.auth-refused")
+      : trouble?.kind === "silent" && trouble.refusing?.includes(name);
+  return { kind: "silent", why, ...absent, ...(count > 0 && managers.every(refuses) && { isShutOut: true }) };
 }

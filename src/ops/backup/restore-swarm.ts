@@ -18,6 +18,7 @@ import { openNodeKey, putSwarmState, swarmTraces, usualRoot } from "../../core/h
 import { leaderAmong } from "../../core/observe/leader.ts";
 import { updateNotes } from "../../core/observe/swarm-notes.ts";
 import type { Allowing } from "../../core/plan/known-bad.ts";
+import { hasMoved } from "../../core/plan/moved-managers.ts";
 import { isRestore } from "../../core/run/interrupted.ts";
 import { canLead, until } from "../../core/run/node-wait.ts";
 import { conclude } from "../../core/run/outcome.ts";
@@ -45,6 +46,7 @@ import { claimMachines } from "../recovery/claim.ts";
 import { forgetLost } from "../recovery/complete-managers.ts";
 import { leadWorkers, pointWorkers } from "../recovery/lead-workers.ts";
 import { requireManagers } from "../recovery/plan.ts";
+import { renewAddress } from "../recovery/renew-address.ts";
 import { probeManager, type Watching, watchSwarm } from "../recovery/watch-swarm.ts";
 import { upgradeSender } from "../rollout/packages.ts";
 import { reportFailing } from "./after-restore.ts";
@@ -52,7 +54,6 @@ import { alsoGone, endLostOperators } from "./also-gone.ts";
 import { followPins } from "./follow-pins.ts";
 import { managersOf, noManagerLeft, possibleHolders } from "./managers.ts";
 import { askMachines, haltWithoutData, mayHaveVolumeBackups, startWithData } from "./missing-data.ts";
-import { renewAddress } from "./renew-address.ts";
 import { followRotations, reportKeys } from "./rotated-keys.ts";
 
 type SwarmBackup = Backup["swarm"];
@@ -302,8 +303,11 @@ async function findBegun(
   if (ours) return { machine: ours.machine, hasOthers: others.length > 0 };
   if (others.length === 0) return undefined;
   const message = `${subject(others, "is still", "are still")} in a swarm; a restore would start a second swarm`;
+  const first = managers.some(hasMoved)
+    ? "The swarm needs no backup to move to its new addresses: belt recover"
+    : "See what is wrong with belt status";
   throw new BeltError("guard.quorum", message, {
-    hint: "See what is wrong with belt status. To try the backup beside this cluster: belt restore FILE --as NAME",
+    hint: `${first}. To try the backup beside this cluster: belt restore FILE --as NAME`,
   });
 }
 

@@ -7,6 +7,7 @@ import { observe, observeSwarm } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { nodeName } from "../../core/plan/findings.ts";
 import type { Allowing } from "../../core/plan/known-bad.ts";
+import { hasMoved } from "../../core/plan/moved-managers.ts";
 import { isPresent } from "../../core/plan/pick.ts";
 import { cautious } from "../../core/run/overrides.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
@@ -25,6 +26,8 @@ import { isElsewhere, lostForGood, missingManagers } from "./repair.ts";
 export interface Incomplete extends Allowing {
   readonly results: RunResults;
   readonly givenUp: ReadonlySet<string>;
+  /** The machines of a move. Their pipelines record their new addresses. */
+  readonly moved?: readonly string[] | undefined;
 }
 
 /**
@@ -41,15 +44,20 @@ export interface Incomplete extends Allowing {
  */
 export async function completeManagers(
   context: ClusterContext,
-  { results, givenUp, allowBadEngine = false }: Incomplete,
+  { results, givenUp, moved = [], allowBadEngine = false }: Incomplete,
   signal: AbortSignal,
 ): Promise<void> {
   const observed = await observeSwarm(context, signal);
   const { leader } = observed;
   const machines = machinesIn(observed);
   const desired = [
-    ...missingManagers(context.spec, observed, givenUp),
-    ...(await expiredWorkers(context, observed, signal)),
+    ...new Set([
+      ...missingManagers(context.spec, observed, givenUp),
+      ...(await expiredWorkers(context, observed, signal)),
+      ...context.spec.machines
+        .filter(isNodeSpec)
+        .filter(({ name }) => moved.includes(name) && hasMoved(machines.get(name))),
+    ]),
   ];
   const obtain = await obtainMachines(context, desired, machines, signal);
   const tasks = desired.map((node): Task => {

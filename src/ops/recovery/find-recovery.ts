@@ -4,6 +4,7 @@ import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { nodeName } from "../../core/plan/findings.ts";
 import { refuseUnseen } from "../../core/plan/missing-machines.ts";
+import { hasMoved } from "../../core/plan/moved-managers.ts";
 import { howToStartSwarm } from "../../core/plan/no-swarm.ts";
 import { isRebuild, refuseHalfRestored } from "../../core/run/interrupted.ts";
 import { isAlive, membersOf } from "../../swarm/members.ts";
@@ -21,6 +22,7 @@ import {
   requireManagers,
   withOutdated,
 } from "./plan.ts";
+import { type Move, planMove } from "./plan-move.ts";
 import { desiredManagers, repairSwarm } from "./repair.ts";
 
 /** A way back, and what it was found from. */
@@ -28,6 +30,8 @@ export interface Found {
   readonly recovery: Recovery;
   /** The managers, if the swarm has no leader. */
   readonly managers: readonly ManagerProbe[];
+  /** Set if the swarm was renumbered. */
+  readonly move?: Move;
   /** What it was planned from. */
   readonly observed: Observed;
 }
@@ -87,6 +91,11 @@ export async function findRecovery(
   const settled = await poll(context.deps, wait, signal, async () => {
     observed = await observe(context, true, signal, readingDeadlineMs);
     unsettled = undefined;
+    const moving = await planMove(context, observed, givenUp, signal);
+    if (moving) {
+      requireManagers(givenUp, [...ofFile, ...managersIn(observed)]);
+      return { ...found(moving.recovery, []), move: moving.move };
+    }
     // A leader that has just lost the majority still answers, for some seconds.
     if (observed.nodes && faultToleranceOf(membersOf(observed.nodes)) >= 0) {
       requireManagers(givenUp, [...ofFile, ...managersIn(observed)]);
@@ -117,6 +126,7 @@ export async function findRecovery(
 function isMostlyOff({ journal: { state } }: LiveCluster, { machines, swarmKnown }: Observed): boolean {
   if (!swarmKnown || state.open.some(isRebuild) || (state.rebuilt?.outdated.size ?? 0) > 0) return false;
   const managers = machines.filter(({ role }) => role === "manager");
+  if (managers.some(({ machine }) => hasMoved(machine))) return false;
   return managers.filter(({ machine }) => machine?.state.kind === "running").length * 2 <= managers.length;
 }
 

@@ -8,8 +8,7 @@ import {
 } from "../../core/context.ts";
 import { readLastLog } from "../../core/hosts/engine/engine-log.ts";
 import { loadState } from "../../core/hosts/load-state.ts";
-import { decodedField, field, mustRunScript } from "../../core/hosts/steps/script.ts";
-import { findRoot, usualRoot } from "../../core/hosts/swarm-state.ts";
+import { findRoot, readKnownManagers, usualRoot } from "../../core/hosts/swarm-state.ts";
 import { haveSameSnapshot } from "../../core/observe/manager-state.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { Machine } from "../../providers/provider.ts";
@@ -104,12 +103,6 @@ async function inspectOne(
   return { ...probe, answers: true, damage: last?.isAboutSwarm ? last.text : undefined };
 }
 
-const membersScript = {
-  title: "read the list of managers",
-  readOnly: true,
-  text: `${findRoot}\nsay root "$root"\nsay managers "$(base64 -w0 "$root/swarm/state.json" 2>/dev/null)"`,
-};
-
 /**
  * An engine's place in the swarm, and its data folder. A manager is not sent `GET /info`: if its leader has just died, it waits 20 s
  * for it, and cannot be started alone until then. It keeps the same list of managers on its disk.
@@ -119,12 +112,9 @@ export async function readMembership(
   signal: AbortSignal,
 ): Promise<{ readonly swarm: Membership; readonly rootFolder: string }> {
   if (await engine.swarm.isActiveManager?.(signal)) {
-    const fields = await mustRunScript(connection, membersScript, signal);
-    const managers = [...(decodedField(fields, "managers") ?? "").matchAll(/"addr":"([^"]+)"/g)].flatMap(
-      ([, at]) => at ?? [],
-    );
+    const { managers, rootFolder } = await readKnownManagers(connection, signal);
     const swarm = { state: "active", isManager: true, error: "", managers } as const;
-    if (managers.length > 0) return { swarm, rootFolder: field(fields, "root") };
+    if (managers.length > 0) return { swarm, rootFolder };
   }
   const { swarm, rootFolder = usualRoot } = await engine.info(signal);
   return { swarm, rootFolder };

@@ -19,6 +19,7 @@ export async function planRecovery(
 ): Promise<Recovery> {
   try {
     const { recovery, observed } = await findRecovery(context, givenUp, signal);
+    if (recovery.moved) return recovery; // it names the cause itself
     const findings = (await diagnose(context, observed, [], signal)).map(reportOf);
     return { ...recovery, ...(findings.length > 0 && { findings }) };
   } catch (error) {

@@ -70,6 +70,8 @@ export interface Recovery {
    * swarm works, but some of its managers do not. `rebuilt`: it works since a recovery that was interrupted.
    */
   readonly situation: "healthy" | "off" | "rebuild" | "repair" | "rebuilt";
+  /** The machines that have new addresses, or must learn those of the managers; absent unless the swarm was renumbered. */
+  readonly moved?: readonly string[];
   /** What was lost, one line each. */
   readonly lost: readonly string[];
   readonly steps: readonly RecoveryStep[];
@@ -228,7 +230,8 @@ export function fenceFor({ machine, isUnmanaged, hasPower, answers, swarm, damag
 
 type Fence = "none" | "clear" | "switch-off" | "trust";
 
-function byLog({ log: left }: ManagerProbe, { log: right }: ManagerProbe): number {
+/** Orders managers, the one with the latest log first. */
+export function byLog({ log: left }: Pick<ManagerProbe, "log">, { log: right }: Pick<ManagerProbe, "log">): number {
   return (right?.term ?? 0) - (left?.term ?? 0) || (right?.index ?? 0) - (left?.index ?? 0);
 }
 

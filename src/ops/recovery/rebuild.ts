@@ -93,7 +93,7 @@ async function keepOff({ context, results }: Work, names: ReadonlySet<string>, s
 }
 
 /** Makes a manager the only one of its swarm. The same machine may have another address than before. */
-async function startAlone(
+export async function startAlone(
   context: ClusterContext,
   machine: Machine,
   addresses: ManagerAddresses,

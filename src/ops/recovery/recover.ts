@@ -50,21 +50,28 @@ export interface RecoverOptions extends Watching, Pick<Approval, "actions" | "al
 export async function recover(context: ClusterContext, options: RecoverOptions, signal: AbortSignal): Promise<Outcome> {
   const results = new RunResults(context);
   const givenUp = new Set(options.givenUp);
-  const { recovery, managers } = await findRecovery(context, givenUp, signal);
+  const { recovery, managers, move } = await findRecovery(context, givenUp, signal);
   const { shown } = options;
   const known = recovery.steps.filter((step) =>
     shown?.some(({ action, name }) => action === step.action && name === step.name),
   );
   requireApproved({ actions: options.actions ?? (shown && actionsOf(known)) }, actionsOf(recovery.steps));
   const claimed = managers.flatMap(({ machine, answers }) => (machine && answers ? [machine] : []));
+  if (move?.lead)
+    claimed.push(move.lead.machine, ...move.followers.flatMap((one) => (one.isManager ? one.machine : [])));
   await using _ = await claimMachines(context, claimed, signal); // none if a leader is there, and with it the lock
   const work: Work = { context, results, recovery, managers };
   let kept: readonly StoredObject[] | undefined;
   let releaseWorkers: (() => Promise<unknown>) | undefined;
-  await switchOn(work, signal);
+  const { allowBadEngine } = options;
+  if (move) {
+    const { moveSwarm } = await import("./move.ts");
+    await context.journal.intend("init", resumeCommand(options.givenUp)); // open until all is done
+    await moveSwarm(context, { ...move, results, allowBadEngine }, signal);
+  } else await switchOn(work, signal);
   const returns = recovery.situation === "off" && !recovery.steps.some(({ action }) => action === "join");
   if (results.failures.length === 0 && !returns && recovery.situation !== "healthy") {
-    if (recovery.situation === "rebuild") {
+    if (recovery.situation === "rebuild" && !move) {
       await context.journal.intend("init", resumeCommand(options.givenUp)); // open until all is done
       releaseWorkers = await rebuildSwarm(work, signal);
     }
@@ -74,7 +81,7 @@ export async function recover(context: ClusterContext, options: RecoverOptions, 
     if (recovery.situation === "off")
       await clearDamaged({ ...work, recovery: (await findRecovery(context, givenUp, signal)).recovery }, signal);
     kept = await keptNow(context, signal);
-    await completeManagers(context, { results, givenUp, allowBadEngine: options.allowBadEngine }, signal);
+    await completeManagers(context, { results, givenUp, allowBadEngine, moved: recovery.moved }, signal);
   }
   if (results.failures.length === 0 && results.changed) await undrain(context, undefined, signal);
   if (results.failures.length === 0) await watchSwarm(context, { ...options, results, givenUp, kept }, signal);
@@ -83,7 +90,9 @@ export async function recover(context: ClusterContext, options: RecoverOptions, 
     await closeWhatIsDone(context, givenUp);
     await allCurrent(context, signal, givenUp);
     const { machine } =
-      managers.find(({ name }) => recovery.steps.some((step) => step.action === "lead" && step.name === name)) ?? {};
+      move?.lead ??
+      managers.find(({ name }) => recovery.steps.some((step) => step.action === "lead" && step.name === name)) ??
+      {};
     if (machine) await probeManager(context, { machine, results }, signal); // last: the swarm is back either way
   }
   await diagnoseFailures(context, results, signal);

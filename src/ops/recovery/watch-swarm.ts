@@ -180,7 +180,7 @@ async function check(context: LiveCluster, givenUp: ReadonlySet<string>, signal:
           (name) => `${name} is a manager, but not in the cluster file: see what belt up would do with belt plan`,
         ),
       ],
-      short: short.flatMap(({ service, down }) => (down.length > 0 ? [] : service.name)),
+      short: short.flatMap(({ service, down }) => (down.length > 0 || service.waitsFor ? [] : service.name)),
       state: nodes.toSorted().join("\n"),
     };
   } catch (error) {

@@ -12,7 +12,7 @@ it("says how to go on if an existing host no longer has the private address of t
   expect(() => advertiseAddress("private", moved, facts)).toThrow(
     expect.objectContaining({
       message: "node2 no longer has the address 10.0.0.12 (found: eth0 10.0.0.22)",
-      hint: "Correct its privateAddress in the cluster file, then run belt up to give the swarm the new address.",
+      hint: "Correct its privateAddress in the cluster file, then run the same command again.",
     }),
   );
 });

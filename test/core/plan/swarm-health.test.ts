@@ -117,9 +117,15 @@ describe("the line about the swarm", () => {
       false,
     ],
     [
-      "sends whoever moved the only manager to the plan, not to recovery",
+      "sends whoever moved the only manager to recovery",
       unseen({ kind: "silent" }, { ...view("mg1"), machine: aMachine("mg1", { kind: "running" }, { given: moved }) }),
-      "swarm: no manager answers (mg1 did not answer within 4 s), and mg1 has a new address: belt plan",
+      "swarm: no manager answers (mg1 did not answer within 4 s), and mg1 has a new address: belt recover",
+      false,
+    ],
+    [
+      "offers no recovery if the managers refuse the key",
+      unseen({ kind: "silent", refusing: ["mg1"] }, view("mg1")),
+      "swarm: unknown, because belt cannot log in to any manager (mg1 did not answer within 4 s)",
       false,
     ],
     [

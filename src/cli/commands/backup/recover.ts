@@ -50,7 +50,7 @@ export function watchingOf(call: Call, { io }: Pick<CliContext, "io">, emit: Emi
 export const recover: CliCommand = {
   usage: "[cluster]",
   details:
-    "Shows what was lost and what it will do, then asks. If enough managers are merely switched off, belt starts them and touches nothing else. If the majority of the managers is lost for good, belt rebuilds the swarm from the best remaining manager, with its services, secrets and nodes; the other managers then join again. Containers on running workers are not touched. If the command is interrupted, run the same command again.",
+    "Shows what was lost and what it will do, then asks. If enough managers are merely switched off, belt starts them and touches nothing else. If the majority of the managers is lost for good, belt rebuilds the swarm from the best remaining manager, with its services, secrets and nodes; the other managers then join again. Containers on running workers are not touched. If the managers have new addresses, belt moves the swarm there, which restarts every engine. If the command is interrupted, run the same command again.",
   options: [
     {
       flags: "--lost <range>",
@@ -103,7 +103,11 @@ export const recover: CliCommand = {
         return await work(cluster, intro, false);
       const rebalances = call.flag("--rebalance");
       const isUneven = outcome.kind === "done" && (await couldSpread(cluster, rebalances, context.signal));
-      const texts = summaryOf(name, recovery, isUneven ? "belt rebalance" : "belt status");
+      const texts = summaryOf(
+        name,
+        recovery,
+        recovery.moved ? "belt plan" : isUneven ? "belt rebalance" : "belt status",
+      );
       if (!isUneven || !rebalances) return { outcome, ...texts };
       const balanced = await cluster.nodes.rebalance({ services: [], atOnce: 1 }, context.signal);
       return { outcome: balanced, ...texts, next: "belt status" };
@@ -128,10 +132,11 @@ function lostIn(texts: readonly string[]): readonly string[] {
   return [...words.filter((word) => isIP(word)), ...parseRanges(words.filter((word) => !isIP(word)))];
 }
 
-function summaryOf(name: string, { situation }: Recovery, next: string): SummaryTexts {
+function summaryOf(name: string, { situation, moved }: Recovery, next: string): SummaryTexts {
   return {
-    done:
-      situation === "rebuild" || situation === "rebuilt"
+    done: moved
+      ? `The swarm of ${name} works at its new addresses`
+      : situation === "rebuild" || situation === "rebuilt"
         ? `The swarm of ${name} was rebuilt and works`
         : `The swarm of ${name} works again`,
     unchanged: `Nothing changed: the swarm of ${name} works`,
@@ -143,10 +148,11 @@ function summaryOf(name: string, { situation }: Recovery, next: string): Summary
 /** A recovery for people: what was lost, the steps with their machines, what cannot be saved, and how long it takes. */
 export function recoveryText(
   cluster: string,
-  { situation, lost, steps, unsaved, others, seconds, findings = [] }: Recovery,
+  { situation, moved, lost, steps, unsaved, others, seconds, findings = [] }: Recovery,
 ): string {
+  const title = moved ? `The swarm of ${cluster} must move to its new addresses:` : titles[situation](cluster);
   const parts = [
-    `${titles[situation](cluster)}\n${lost.map((line) => `  ${line}\n`).join("")}`,
+    `${title}\n${lost.map((line) => `  ${line}\n`).join("")}`,
     faultLines(findings.flatMap((one) => shownOf(one, steps)))
       .map((line) => `${line}\n`)
       .join(""),

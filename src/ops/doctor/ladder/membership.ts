@@ -1,11 +1,13 @@
 import { onMachines } from "../../../core/hosts/on-machines.ts";
-import type { Observed } from "../../../core/observe/observed.ts";
+import type { MachineView, Observed } from "../../../core/observe/observed.ts";
+import { hasMoved, renumberedManagers } from "../../../core/plan/moved-managers.ts";
 import type { LocalSwarm } from "../../../swarm/engine.ts";
 import { membershipOf } from "../../../swarm/join/membership.ts";
 import { leavingHint, settingAside } from "../../../swarm/join/trouble.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { gossipPort, hostIn } from "../../../swarm/ports.ts";
 import { belt, type Finding } from "../../../util/finding.ts";
+import { compressNames } from "../../../util/ranges/ranges.ts";
 import type { MachineReading } from "../read-machine.ts";
 import { fullDisk, type Standing } from "./engine.ts";
 import { byHand, byRejoining, byUp, type Explanation, fault, inNoSwarm } from "./fault.ts";
@@ -17,6 +19,21 @@ export interface Expected extends Standing, Pick<Observed, "nodes"> {
   readonly nowMs: number;
   /** Whether a restart of its engine was tried in vain. */
   readonly wasRestarted: boolean;
+  /** Whether it is an existing host. */
+  readonly isGiven?: boolean;
+}
+
+/** The fault of every node of a renumbered swarm: it explains whatever else fails there. Pure. */
+export function renumberedFault({ name, machine }: MachineView, observed: Observed): Finding | undefined {
+  const managers = renumberedManagers(observed).map((one) => one.name);
+  if (managers.length === 0) return undefined;
+  const cause = hasMoved(machine)
+    ? `its address in the swarm, ${machine?.given?.formerAddress}, is on none of its interfaces`
+    : `the address of ${compressNames(managers)} has changed`;
+  return fault("membership.inactive", [name], `${name} is cut off from the swarm's network`, {
+    cause,
+    fix: belt("recover"),
+  });
 }
 
 /** The fault of an engine that runs, but has not taken its place in the cluster's swarm. Pure. */
@@ -43,12 +60,18 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
       cause: `it listens on ${lostAddress}, which is the address of ${machineNameOf(owner)}`,
       ...byRejoining([name]),
     });
+  const managers = (nodes ?? []).flatMap(({ manager }) => manager?.address ?? []);
+  const isDown = nodes?.some(({ id, status }) => id === local.nodeId && status === "down");
+  if (expected.isGiven && isDown && local.managers.length > 0 && !local.managers.some((at) => managers.includes(at)))
+    return found({
+      cause: `it looks for the managers at ${local.managers.join(", ")}, where none is now`,
+      fix: belt("recover"),
+    });
   if (lostAddress)
     return found({
       cause: `its address in the swarm, ${lostAddress}, is on none of its interfaces`,
       ...byHand(`restore that address, or put the new address in the cluster file; then run belt up`),
     });
-  const managers = (nodes ?? []).flatMap(({ manager }) => manager?.address ?? []);
   const membership = membershipOf(local, { swarmId, nodes, managers });
   if (membership.kind === "foreign" && (nodes || local.swarmId))
     return found({ cause: membership.reason, ...byHand(leavingHint(name)) });
