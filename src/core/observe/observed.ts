@@ -95,7 +95,8 @@ export interface FirewallFault {
  */
 export type SwarmTrouble =
   | { readonly kind: "absent" }
-  | { readonly kind: "silent" }
+  /** `refusing` are the machines that do not accept this folder's SSH key. */
+  | { readonly kind: "silent"; readonly refusing?: readonly string[] }
   | { readonly kind: "slow" }
   | { readonly kind: "locked"; readonly machines: readonly string[] }
   /** Managers cannot start because their certificates have expired. */

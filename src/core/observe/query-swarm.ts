@@ -341,5 +341,7 @@ function troubleOf({ context, probes, rebuilt }: Query): SwarmTrouble {
   if (managers.length > 0) return { kind: "slow" };
   const expired = names(({ local }) => local && hasExpired(local));
   if (expired.length > 0) return { kind: "expired", machines: expired };
+  const refusing = names(({ error }) => isBeltError(error, "ssh.auth-refused"));
+  if (refusing.length > 0 && !probes.some(({ local }) => local)) return { kind: "silent", refusing };
   return probes.some(({ local }) => local) && count === 0 ? { kind: "absent" } : { kind: "silent" };
 }

@@ -197,6 +197,8 @@ export type SwarmHealth =
       };
       /** Whether managers are missing that `belt recover` brings back. */
       readonly isShort: boolean;
+      /** The managers with new addresses, if only `belt recover` can move the swarm there. */
+      readonly moved?: readonly string[];
       readonly nodes: { readonly count: number; readonly ready: number };
       /** The names of managers that do not answer and of nodes that are not ready. */
       readonly missing: readonly string[];
@@ -222,4 +224,6 @@ export type SwarmHealth =
       readonly late?: readonly string[];
       /** Those whose swarm certificates have expired; absent if there are none. */
       readonly expired?: readonly string[];
+      /** Set if all of them refuse this folder's SSH key: the swarm may be healthy. */
+      readonly isShutOut?: boolean;
     };

@@ -2,6 +2,7 @@ import type { ClusterContext, EngineContext } from "../../../core/context.ts";
 import { machinesIn, type Observed } from "../../../core/observe/observed.ts";
 import { readingDeadlineMs } from "../../../core/observe/query-swarm.ts";
 import type { PresentView } from "../../../core/plan/pick.ts";
+import { swarmHealth } from "../../../core/plan/swarm-health.ts";
 import { isSpokenTo, isTurnedAway, isUnroutable } from "../../../ssh/unreachable.ts";
 import { type ErrorCode, isBeltError, messageOf } from "../../../util/errors.ts";
 import { belt, type Finding } from "../../../util/finding.ts";
@@ -29,8 +30,10 @@ export async function accessFault(
   if (rung) {
     // The operator's own login puts the cluster's key back.
     const isKey = code === "ssh.auth-refused" && machine.given?.taken !== false;
+    // If no manager accepts it, the key has more likely been replaced.
+    const health = swarmHealth(observed);
     const remedy =
-      isKey && machine.given
+      isKey && machine.given && !(health.kind === "silent" && health.isShutOut)
         ? byUp
         : byHand(isKey ? `${hint}. The key is .belt/${context.spec.name}/keys/ssh.pub` : hint);
     return fault(`${rung}.refused`, [name], `belt cannot ${verb} ${name}`, { ...remedy, cause: said });

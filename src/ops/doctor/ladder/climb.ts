@@ -19,7 +19,7 @@ import { damagedFile } from "./damaged-files.ts";
 import { engineFault, type Standing } from "./engine.ts";
 import { byHand, byRestart, fault } from "./fault.ts";
 import { lastResort } from "./last-resort.ts";
-import { membershipFault } from "./membership.ts";
+import { membershipFault, renumberedFault } from "./membership.ts";
 import { lostLargePackets } from "./packet-sizes.ts";
 import { pathFaults } from "./paths.ts";
 import { portFault, takenOn } from "./port-faults.ts";
@@ -171,7 +171,7 @@ async function climbOne(
   }
   const { journal, deps } = context;
   if (!role && !view.node) return { name };
-  const ofEngine = engineFault(node, node, journal.state);
+  const ofEngine = renumberedFault(view, observed) ?? engineFault(node, node, journal.state);
   // A manager without a leader is a member, and would keep the question waiting.
   const waits = observed.trouble?.kind === "no-quorum" && observed.trouble.machines.includes(name);
   if (ofEngine || waits) return { name, node, fault: ofEngine };
@@ -180,13 +180,10 @@ async function climbOne(
     const expected = { ...node, wasRestarted, nodes: observed.nodes, swarmId: journal.state.swarmId };
     const local = await askEngine(context, view, signal);
     const damage = local.state === "error" && damagedFile(node, node.isManager);
-    if (damage)
-      return {
-        name,
-        node,
-        fault: fault("engine.damaged", [name], `the engine on ${name} says "${local.error}"`, damage),
-      };
-    return { name, node, fault: membershipFault(node, local, { ...expected, nowMs: deps.clock.now() }) };
+    const found = damage
+      ? fault("engine.damaged", [name], `the engine on ${name} says "${local.error}"`, damage)
+      : membershipFault(node, local, { ...expected, isGiven: machine.given !== undefined, nowMs: deps.clock.now() });
+    return { name, node, fault: found };
   } catch (error) {
     signal.throwIfAborted();
     if (isBeltError(error, "timeout")) return { name, node };
