@@ -20,7 +20,8 @@ export const errorReasons: Readonly<Record<ErrorReason, string>> = {
   credentials: "A passphrase, a key or other credentials are missing or wrong.",
   unsupported: "belt, the provider or Docker cannot do this.",
   "not-applicable": "There is nothing to act on, such as no rollout to undo.",
-  conflict: "The request contradicts what exists, or something has changed meanwhile.",
+  conflict:
+    "The request does not fit the cluster, such as a stack that the swarm would refuse, or something has changed meanwhile.",
 };
 
 /** Apart from errors.ts, which every command loads. */

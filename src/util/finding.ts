@@ -1,4 +1,4 @@
-import { BeltError, type ErrorCode } from "./errors.ts";
+import { BeltError, type ErrorCode, type ErrorDetails } from "./errors.ts";
 import type { FindingCode } from "./finding-codes.ts";
 import { quoteCommand } from "./process/shell.ts";
 import { compressNames } from "./ranges/ranges.ts";
@@ -182,7 +182,7 @@ export function findingLine(found: Finding | Pick<FindingReport, "what" | "fix">
 }
 
 /** The words of a refusal beside its findings. */
-interface Wording {
+interface Wording extends Pick<ErrorDetails, "reason"> {
   /** Put before the messages as it is. */
   readonly title?: string;
   readonly separator?: "; " | "\n";
@@ -195,7 +195,7 @@ interface Wording {
 export function refusal(
   code: ErrorCode,
   findings: readonly Pick<Finding, "message" | "fix">[],
-  { title = "", separator = "; ", before = [], after = [] }: Wording = {},
+  { title = "", separator = "; ", before = [], after = [], reason }: Wording = {},
 ): BeltError {
   const fixes = new Set([...before, ...findings.flatMap(({ fix }) => (fix ? `${fix}` : [])), ...after]);
   // A fix without a full stop may end in a command, which nothing must follow on its line.
@@ -203,5 +203,5 @@ export function refusal(
     .map((fix) => `${fix}${fix.endsWith(".") ? " " : "\n"}`)
     .join("")
     .trimEnd();
-  return new BeltError(code, title + findings.map(({ message }) => message).join(separator), { hint });
+  return new BeltError(code, title + findings.map(({ message }) => message).join(separator), { hint, reason });
 }

@@ -51,6 +51,7 @@ test.for([
   ["scale workers --json", "argument"],
   ["rollback nothing --json", "not-found"],
   ["stack deploy -c nothing.yml shop --json", "missing-file"],
+  ["rollout undo --yes --json", "not-applicable"],
   ["volume backups --json", "setting"],
 ])("belt %s gives the reason %s", async ([line, reason]) => {
   expect(await team.belt("a", line, 2)).toMatch(new RegExp(`"code": ?"usage.invalid", ?"reason": ?"${reason}"`));

@@ -113,6 +113,7 @@ async function refuseOtherSize(
     const { plugin } = await fleet.open(provider);
     if (has === "" || has === (plugin.sizeOf?.(size) ?? size) || state.kind === "failed") continue;
     throw new BeltError("usage.invalid", `${name} already exists, with size ${has} instead of ${size}`, {
+      reason: "exists",
       hint: `To change its size: ${quoteCommand(["belt", "resize", name, size])}`,
     });
   }

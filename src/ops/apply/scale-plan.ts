@@ -249,6 +249,7 @@ function groupsOf({ spec }: Pick<ClusterContext, "spec">): ReadonlyMap<string, r
 function noGroup(group: string, groups: readonly string[]): BeltError {
   const near = nearestName(group, groups);
   return new BeltError("usage.invalid", `the cluster file has no group "${group}"`, {
+    reason: "not-found",
     hint: near === undefined ? `Existing groups: ${groups.join(", ") || "none"}` : `Did you mean ${near}?`,
   });
 }
@@ -360,6 +361,7 @@ function reason({ view, tasks, isNamed }: Candidate, next: Candidate | undefined
 function unnumbered(group: string, last: string | undefined): BeltError {
   const why = last === undefined ? "the group is empty" : `${last} does not end in a number`;
   return new BeltError("usage.invalid", `cannot derive names for new machines of the group ${group}: ${why}`, {
+    reason: "setting",
     hint: `Name them: belt scale '${group}=node[1:3]'`,
   });
 }

@@ -41,6 +41,7 @@ export async function isRestoredHere(home: Home, { backup, as }: Restored, deps:
   const isOurs = as === undefined ? state.clusterId === backup.id : state.swarmId === backup.swarmId;
   if (isOurs && (as === undefined || state.clusterId !== backup.id)) return true;
   throw new BeltError("usage.invalid", `a different cluster named ${name} already exists in ${home.path}`, {
+    reason: "exists",
     hint: "Restore the backup under another name with --as NAME, or work in another folder.",
   });
 }

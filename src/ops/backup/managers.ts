@@ -42,6 +42,7 @@ export function managersOf({ machines }: ClusterSpec): readonly string[] {
 /** The error for a restore without a machine to restore on. */
 export function noManagerLeft(): BeltError {
   return new BeltError("usage.invalid", "the cluster file has no manager to restore the swarm on", {
+    reason: "setting",
     hint: "Add a manager with a new name to the cluster file.",
   });
 }

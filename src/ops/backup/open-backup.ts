@@ -23,6 +23,7 @@ export async function openBackup(sealed: string, key: BackupKey): Promise<Backup
   });
   if (!swarm)
     throw new BeltError("usage.invalid", "this is an exported cluster without the state of its swarm, not a backup", {
+      reason: "bad-file",
       hint: "Use it with belt import FILE. Backups are made with belt backup.",
     });
   const files = await promisify(gunzip)(Buffer.from(swarm.archive, "base64")).catch((cause: unknown) => {
@@ -47,6 +48,7 @@ function asBackup(error: unknown): unknown {
 
 function incomplete(cause: unknown): BeltError {
   return new BeltError("usage.invalid", "the state of the swarm in this backup is incomplete", {
+    reason: "bad-file",
     hint: "Use another backup: belt backup ls",
     cause,
   });

@@ -42,6 +42,7 @@ export function backupFolder(folder: string): BackupPlace {
       const text = await readTextIfThere(at(name), mostBytes);
       if (text !== undefined) return text;
       throw new BeltError("usage.invalid", `there is no file ${at(name)}`, {
+        reason: "missing-file",
         hint: `List the backups: belt backup ls ${folder}`,
       });
     },

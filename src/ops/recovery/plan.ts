@@ -179,6 +179,7 @@ export function requireManagers(givenUp: ReadonlySet<string>, managers: readonly
   const others = [...givenUp].filter((name) => !isIP(name) && !managers.includes(name));
   if (others.length === 0) return;
   throw new BeltError("usage.invalid", `not managers of this swarm: ${compressNames(others)}`, {
+    reason: "not-applicable",
     hint: `--lost takes only managers. The managers are: ${compressNames(new Set(managers))}`,
   });
 }
@@ -329,6 +330,7 @@ function allGivenUp(alive: readonly ManagerProbe[]): BeltError {
   const names = alive.map(({ name }) => name);
   const message = `${subject(names, "is running and holds", "are running and hold")} the swarm's state, but --lost declares ${names.length === 1 ? "it" : "them"} lost`;
   return new BeltError("usage.invalid", message, {
+    reason: "conflict",
     hint: "Pass only managers that are really lost to --lost.",
   });
 }

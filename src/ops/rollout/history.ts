@@ -58,10 +58,11 @@ export function rolloutToUndo(rollouts: Rollouts, existing: ReadonlyMap<string, 
     throw new BeltError(
       "usage.invalid",
       "`belt upgrade hosts` cannot be undone: belt does not downgrade host packages or kernels",
-      { hint: "Resume it with `belt rollout resume`, or recreate the machines." },
+      { reason: "unsupported", hint: "Resume it with `belt rollout resume`, or recreate the machines." },
     );
   if (!series)
     throw new BeltError("usage.invalid", "this folder has no record of a rollout that can be undone", {
+      reason: "not-applicable",
       hint:
         (planned ?? power)
           ? "See what was done: belt rollout status"
@@ -71,14 +72,13 @@ export function rolloutToUndo(rollouts: Rollouts, existing: ReadonlyMap<string, 
     throw new BeltError(
       "usage.invalid",
       "the last rollout changes only host settings, which belt rollout undo does not revert",
-      {
-        hint: "Change `host` back in the cluster file, then run: belt up",
-      },
+      { reason: "unsupported", hint: "Change `host` back in the cluster file, then run: belt up" },
     );
   const { command, machines, replaced } = series;
   const different = differentNow(replaced, existing);
   if (replaced.size > 0 && machines.length === 0)
     throw new BeltError("usage.invalid", `\`${command}\` cannot be undone: ${wereReplaced(replaced)}`, {
+      reason: "unsupported",
       hint:
         different.size > 0
           ? wayBack(different)
@@ -86,6 +86,7 @@ export function rolloutToUndo(rollouts: Rollouts, existing: ReadonlyMap<string, 
     });
   if (machines.length === 0)
     throw new BeltError("usage.invalid", `\`${command}\` has changed no engine, so there is nothing to undo`, {
+      reason: "not-applicable",
       hint: "See what was done: belt rollout status",
     });
   return { ...series, replaced: different };

@@ -76,6 +76,7 @@ export function engineUpgrades(context: ClusterContext, to: string | undefined):
   const { version } = context.spec.engine;
   if (to !== undefined && version !== undefined && !matchesVersion(to, version))
     throw new BeltError("usage.invalid", `the cluster file wants Docker Engine ${version}, not ${to}`, {
+      reason: "setting",
       hint: `To change the pinned version: ${quoteCommand(["belt", "cluster", "update", `engine.version=${to}`])}`,
     });
   const found = new Map<Machine["id"], EngineUpgrade>();

@@ -207,6 +207,7 @@ async function controlOf(context: Pick<ClusterContext, "fleet">, provider: strin
   const { resize: control } = (await context.fleet.open(provider)).provider;
   if (control) return control;
   throw new BeltError("usage.invalid", `the provider ${provider} cannot change the size of a machine`, {
+    reason: "unsupported",
     hint: "Change the size in the cluster file, then recreate the machine: belt up --allow-remove",
   });
 }

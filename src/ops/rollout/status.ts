@@ -283,10 +283,12 @@ export function requireResumable(cluster: string, rollout: RolloutStatus | undef
   if (rollout?.resumable) return rollout.resumable;
   if (!rollout)
     throw new BeltError("usage.invalid", `there was no rollout of ${cluster}`, {
+      reason: "not-applicable",
       hint: "To start one, run belt upgrade engine, belt upgrade hosts, or belt up after a change to engine in the cluster file.",
     });
   const what = rollout.state === "under way" ? "is still under way" : "has nothing left to do";
   throw new BeltError("usage.invalid", `the last rollout of ${cluster} ${what}`, {
+    reason: "not-applicable",
     hint: "See its progress: belt rollout status",
   });
 }
@@ -308,11 +310,10 @@ export async function pauseRollout(
     });
   const holder = await swarmHolder(context, answer.by.engine, signal);
   if (!holder || holder.expired || !rolling.has(holder.command))
-    throw new BeltError(
-      "usage.invalid",
-      `no rollout of ${context.spec.name} is under way`,
-      lastRollout(context.journal.state.rollouts) ? { hint: "See the last rollout: belt rollout status" } : {},
-    );
+    throw new BeltError("usage.invalid", `no rollout of ${context.spec.name} is under way`, {
+      reason: "not-applicable",
+      ...(lastRollout(context.journal.state.rollouts) && { hint: "See the last rollout: belt rollout status" }),
+    });
   const { username, hostname } = context.deps;
   await askToPause(answer.by.engine, { owner: holder.owner, by: `${username} on ${hostname}` }, signal);
   return holder;

@@ -120,7 +120,7 @@ export function planStack(
         "First deploy one of these services without its ports, then deploy these files again.",
       ),
     );
-  if (refused.length > 0) throw refusal("usage.invalid", refused, { separator: "\n" });
+  if (refused.length > 0) throw refusal("usage.invalid", refused, { reason: "conflict", separator: "\n" });
   return plan;
 }
 

@@ -111,6 +111,7 @@ function otherMode({ stack, number }: Revision, names: readonly string[]): BeltE
     "usage.invalid",
     `the swarm cannot change the mode of ${names.join(", ")} back to that of revision ${number}`,
     {
+      reason: "unsupported",
       hint: `A service is down from its removal until the rollback has recreated it. To go ahead: ${fix}`,
     },
   );
@@ -173,6 +174,7 @@ export function targetOf(live: LiveStack, to: number | undefined): Revision {
   const flawed = to === undefined && revisions.slice(1).find((one) => one.state === "good" && !isRelease(one, live));
   if (flawed)
     throw new BeltError("usage.invalid", `${name} can only return to ${downText(flawed, downIn(flawed, live))}`, {
+      reason: "not-applicable",
       hint: `To do that anyway: ${belt("stack rollback", name, "--to-revision", String(flawed.number))}`,
     });
   const lack = to === undefined ? "no earlier good revision" : `no revision ${to}`;
@@ -180,6 +182,7 @@ export function targetOf(live: LiveStack, to: number | undefined): Revision {
     "usage.invalid",
     services.size === 0 && !newest ? `the swarm has no stack ${name}` : `${name} has ${lack}`,
     {
+      reason: "not-found",
       hint: newest
         ? `List its revisions: belt stack ls ${name}`
         : "A stack has revisions only after its first belt stack deploy. List the stacks: belt stack ls",

@@ -31,6 +31,7 @@ export function selectServices(
     if (found) return found;
     const near = nearest(name, [...byName.keys(), ...all.map(({ spec }) => nameOf(spec))]);
     throw new BeltError("usage.invalid", `the Compose files have no service "${visibleLine(name)}"`, {
+      reason: "not-found",
       hint: near === undefined ? known : `Did you mean "${near}"?`,
     });
   });

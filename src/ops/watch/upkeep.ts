@@ -282,6 +282,7 @@ async function dueBackup(context: ClusterContext, place: BackupPlace, outer: Abo
       throw new BeltError(
         "usage.invalid",
         "the backup cannot be encrypted: set backup.recipients in the cluster file, or BELT_PASSPHRASE for the watcher",
+        { reason: "credentials" },
       );
     const readers = recipients.length > 0 ? { recipients } : { passphrase: new Secret(passphrase) };
     await takeBackup(own, { place, readers, acceptPause: true }, signal);

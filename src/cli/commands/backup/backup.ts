@@ -91,6 +91,7 @@ function proofText({ machine, counts, durationMs, lacks }: BackupProof): string 
 async function refuseExisting({ place, file }: NamedStore, signal: AbortSignal): Promise<void> {
   if (file === undefined || !(await place.list(signal)).some(({ name }) => name === file)) return;
   throw new BeltError("usage.invalid", `${place.name}/${file} already exists`, {
+    reason: "exists",
     hint: "Give a folder instead, where each backup gets its own name, or add --overwrite.",
   });
 }
@@ -221,6 +222,7 @@ export async function backupKey(context: CliContext, call: Call, sealed: string)
   const identity = /^AGE-SECRET-KEY-[0-9A-Z-]+$/m.exec(text)?.[0];
   if (identity !== undefined) return { identity: new Secret(identity) };
   throw new BeltError("usage.invalid", `${file} has no age identity`, {
+    reason: "bad-file",
     hint: "Give the file that age-keygen wrote, with a line that begins with AGE-SECRET-KEY-1.",
   });
 }
@@ -237,7 +239,10 @@ export async function fileToOpen(
   const { store, backups } = await find(context, arg);
   const [newest] = backups;
   if (newest) return { place: store, file: newest.name };
-  throw new BeltError("usage.invalid", `there are no backups in ${store.name}`, { hint: "Make one: belt backup" });
+  throw new BeltError("usage.invalid", `there are no backups in ${store.name}`, {
+    reason: "not-found",
+    hint: "Make one: belt backup",
+  });
 }
 
 interface Found {

@@ -27,6 +27,7 @@ export const backupTimer: CliCommand = {
     const { spec, folder, name } = cluster;
     if (spec.backup?.everyMs === undefined)
       throw new BeltError("usage.invalid", `the cluster file of ${name} does not say how often to make backups`, {
+        reason: "setting",
         hint: 'Add for example: backup: { to: /srv/backups, every: 6h, keep: "7d,4w" }',
       });
     const { everyMs, keep, recipients } = spec.backup;

@@ -58,6 +58,7 @@ async function filesOf(call: Call, { io }: CliContext): Promise<StackFiles> {
     for await (const chunk of io.stdin)
       if (!input.push(Buffer.from(chunk)))
         throw new BeltError("usage.invalid", "standard input is larger than 16 MiB", {
+          reason: "bad-file",
           hint: "Check what is piped to belt.",
         });
   return {
@@ -250,7 +251,10 @@ export const stackLs: CliCommand = {
 };
 
 function noStack(name: string): BeltError {
-  return new BeltError("usage.invalid", `the swarm has no stack ${name}`, { hint: "List the stacks: belt stack ls" });
+  return new BeltError("usage.invalid", `the swarm has no stack ${name}`, {
+    reason: "not-found",
+    hint: "List the stacks: belt stack ls",
+  });
 }
 
 /** Returns a stack to an earlier revision. */

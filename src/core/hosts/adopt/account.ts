@@ -28,6 +28,7 @@ export class Account {
     if (faults.length === 0) return;
     const count = faults.length === 1 ? "one problem" : `${faults.length} problems`;
     throw new BeltError("usage.invalid", `${this.name} has ${count}\n  ${someOf(faults, "\n  ")}`, {
+      reason: "bad-file",
       hint: "Correct or remove these entries, and run belt init again.",
     });
   }
@@ -35,6 +36,7 @@ export class Account {
   /** The error for a text that breaks the rules of its format. */
   syntaxError(format: string, line: number, reason: string): BeltError {
     return new BeltError("usage.invalid", `${this.name} is not valid ${format}: line ${line}: ${visibleLine(reason)}`, {
+      reason: "bad-file",
       hint: "Correct that line, or pipe in hosts as a tool prints them, such as terraform output -json",
     });
   }

@@ -83,6 +83,7 @@ function withRoles(machines: readonly Mention[], areChosen: boolean): readonly M
   if (machines.every(({ role }) => role === undefined)) return machines;
   if (!areChosen && !machines.some(({ role }) => role === "manager"))
     throw new BeltError("usage.invalid", "this document has workers but no managers", {
+      reason: "bad-file",
       hint: "Add the managers, under a name such as managers or manager_ips, or name them: --managers NAMES",
     });
   const areMarked = machines.some(({ host }) => host.isMarked);
@@ -97,6 +98,7 @@ function withRoles(machines: readonly Mention[], areChosen: boolean): readonly M
       "usage.invalid",
       `cannot tell whether ${someOf(unclear, unclear.length > 2 ? ", " : " and ")} ${unclear.length === 1 ? "is" : "are"} for managers or workers`,
       {
+        reason: "ambiguous",
         hint: "Remove the entries that are not swarm hosts, and put manager or worker in the names of the rest. Or name the managers: --managers NAMES",
       },
     );
@@ -164,6 +166,7 @@ function unpaired(hosts: readonly Mention[], inner: readonly Mention[]): BeltErr
     "usage.invalid",
     `cannot pair the addresses in ${left} with the private addresses in ${right}: the lists differ in length`,
     {
+      reason: "ambiguous",
       hint: "Remove one of the two lists, or write the cluster file by hand: belt template show ha",
     },
   );

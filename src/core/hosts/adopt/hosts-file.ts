@@ -98,6 +98,7 @@ function namedIn(hosts: readonly Named[], names: readonly string[], leftOut: rea
   const unknown = names.filter((one) => !hosts.some(({ name }) => one === name));
   if (unknown.length > 0)
     throw new BeltError("usage.invalid", `no host is called ${compressNames(unknown)}`, {
+      reason: "not-found",
       hint: `The hosts are ${compressNames(hosts.map(({ name }) => name))}${beside(leftOut)}`,
     });
   return ({ name }) => names.includes(name);
@@ -115,6 +116,7 @@ function undecided(hosts: readonly Named[], leftOut: readonly string[]): BeltErr
   const count = usualManagers(hosts);
   const first = quoteArgument(compressNames(hosts.slice(0, count).map(({ name }) => name)));
   return new BeltError("usage.invalid", `cannot tell which of these hosts are managers: ${list}`, {
+    reason: "ambiguous",
     hint: `Name the managers, or make the first N hosts managers: --managers ${first} or --managers ${count}${beside(leftOut)}`,
   });
 }
@@ -173,6 +175,7 @@ function refuseTwice(values: readonly string[], what: string): void {
   const twice = values.find((value) => seen.size === seen.add(value).size);
   if (twice === undefined) return;
   throw new BeltError("usage.invalid", `two hosts have the ${what} ${twice}`, {
+    reason: "bad-file",
     hint: what === "name" ? "Give each host its own name: mg1=203.0.113.11" : "List each host once.",
   });
 }

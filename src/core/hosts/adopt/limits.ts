@@ -11,7 +11,10 @@ const mostValues = 500_000;
 
 /** The error for a document beyond a limit; `what` follows its name. */
 export function beyondLimit(name: string, what: string): BeltError {
-  return new BeltError("usage.invalid", `${name} ${what}`, { hint: "Give belt init only the hosts of one cluster." });
+  return new BeltError("usage.invalid", `${name} ${what}`, {
+    reason: "bad-file",
+    hint: "Give belt init only the hosts of one cluster.",
+  });
 }
 
 /** The error for a document of more than this many bytes. */

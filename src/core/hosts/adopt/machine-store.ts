@@ -30,9 +30,7 @@ export async function readMachineStore(folder: string, name: string): Promise<st
     throw new BeltError(
       "usage.invalid",
       `the folder ${name} contains no docker-machine machines (no config.json found)`,
-      {
-        hint: "Name a file with hosts, or docker-machine's store: belt init ~/.docker/machine",
-      },
+      { reason: "bad-file", hint: "Name a file with hosts, or docker-machine's store: belt init ~/.docker/machine" },
     );
   // A machine whose creation failed has only a folder; it is named as one without an address.
   return `[${texts.map((text, index) => text ?? JSON.stringify({ Name: machines[index], DriverName: "", Driver: {} })).join(",")}]`;

@@ -33,6 +33,7 @@ export function readHosts(text: string, { name = "standard input", areChosen = f
   if (understood.hosts.length > 0) return understood;
   const left = understood.leftOut.length === 0 ? "" : `, only ${someOf(understood.leftOut)}`;
   throw new BeltError("usage.invalid", `${name} contains no hosts${left}`, {
+    reason: "bad-file",
     hint: "Pipe in hosts as a tool prints them, such as terraform output -json or ansible-inventory --list, or name them: belt init mg1=ops@203.0.113.11",
   });
 }

@@ -15,7 +15,6 @@ export const ofExisting: readonly FindingCode[] = ["stack.network-differs", "sta
 const ofFit: readonly FindingCode[] = [
   "placement.no-node",
   "placement.no-image",
-
   "placement.no-room",
   "placement.platform",
 ];
@@ -47,7 +46,7 @@ export function refuseFindings(scope: Scope, findings: readonly Finding[], { onF
   const problems = findings.filter(errorOf);
   const others = problems.filter(({ code }) => !ofFit.includes(code));
   const { before, after } = flagsFor(others);
-  const wording = { separator: "\n", before: ["Nothing was changed.", ...before], after } as const;
+  const wording = { reason: "conflict", separator: "\n", before: ["Nothing was changed.", ...before], after } as const;
   const [code] = others.map(errorOf);
   if (code) throw refusal(code, [...new Set([...others, ...problems])], wording);
   if (problems.length === 0) return;

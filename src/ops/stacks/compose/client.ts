@@ -141,7 +141,10 @@ async function withCopies(
 ): Promise<Call> {
   const texts = sources.files.map(({ name, text }) => {
     if (text !== undefined) return disguised(text, (one) => one === "PWD" || withheld.has(one));
-    throw new BeltError("usage.invalid", `${name} is missing, empty or not a text file`, { hint: "Check its path." });
+    throw new BeltError("usage.invalid", `${name} is missing, empty or not a text file`, {
+      reason: "missing-file",
+      hint: "Check its path.",
+    });
   });
   const files = texts.map((_, index) => (index === 0 ? "-" : path.join(folder, `${index}.yml`)));
   for (const [index, file] of files.entries()) if (index > 0) await writeFileAtomic(file, texts[index] ?? "", 0o600);

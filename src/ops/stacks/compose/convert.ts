@@ -66,6 +66,7 @@ export async function convertStack(
     signal.throwIfAborted();
     if (answer.isAccepted)
       throw new BeltError("usage.invalid", lacks.join("\n  "), {
+        reason: "bad-file",
         hint: ["Export each variable, or set it in an --env-file; nothing was deployed.", ...unread].join(" "),
       });
     warnings.push(...lacks);
@@ -75,6 +76,7 @@ export async function convertStack(
   const objects = withValues(answer.recorded, taken).toSorted((a, b) => naturalCompare(nameOf(a.spec), nameOf(b.spec)));
   if (!objects.some(({ kind }) => kind === "service"))
     throw new BeltError("usage.invalid", `${stack.files.join(", ")}: there are no services`, {
+      reason: "bad-file",
       hint: `To remove the stack: belt stack rm ${stack.name}`,
     });
   const said = hide(answer.stderr).split("\n").filter(Boolean).map(visibleLine);

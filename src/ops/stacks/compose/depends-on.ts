@@ -109,7 +109,10 @@ function asMigration(job: Recorded): Recorded {
 }
 
 function refuse({ place }: Dependency, message: string, hint: string): never {
-  throw new BeltError("usage.invalid", visibleLine(`${place}: ${message}`), { hint: visibleLine(hint) });
+  throw new BeltError("usage.invalid", visibleLine(`${place}: ${message}`), {
+    reason: "bad-file",
+    hint: visibleLine(hint),
+  });
 }
 
 async function takeFrom(

@@ -85,7 +85,7 @@ function parse(file: string, text: string, { above, below }: Surroundings, diale
   const warn = (key: string, how: string): void =>
     void warnings.add(`${file}:${line}: Docker Compose reads ${key} differently from belt: it ${how}.`);
   const refusal = (message: string, hint: string): BeltError =>
-    new BeltError("usage.invalid", `${file}:${line}: ${message}`, { hint });
+    new BeltError("usage.invalid", `${file}:${line}: ${message}`, { reason: "bad-file", hint });
   const fail = (message: string, hint: string): never => {
     throw refusal(message, hint);
   };

@@ -37,6 +37,7 @@ export async function explainRefusal(client: Client, refusal: Refusal, signal: A
   ];
   const hint = only?.hint ?? (isCovered ? "Correct these keys; nothing was deployed." : hintFor(said));
   return new BeltError("usage.invalid", [`${stack.files.join(", ")}: ${title}`, ...lines].join("\n  "), {
+    reason: "bad-file",
     hint: [hint, ...unread].join(" "),
   });
 }

@@ -45,7 +45,8 @@ export async function readSources(
   const missing: string[] = [];
   for (const file of stack.envFiles ?? [])
     if (!(await pathExists(path.resolve(cwd, file)).catch(() => true))) missing.push(`there is no file ${file}`);
-  if (missing.length > 1) throw new BeltError("usage.invalid", missing.join("\n"), { hint: "Check their paths." });
+  if (missing.length > 1)
+    throw new BeltError("usage.invalid", missing.join("\n"), { reason: "bad-file", hint: "Check their paths." });
   for (const file of stack.envFiles ?? []) {
     const own = readEnvFile(file, await readNamed(cwd, file, mostEnvFileBytes), around);
     for (const [name, variable] of own.variables) values.set(name, variable);
@@ -109,6 +110,10 @@ function unlessRefused(error: unknown): undefined {
 
 async function readNamed(cwd: string, file: string, mostBytes?: number): Promise<string> {
   const text = await readTextIfThere(path.resolve(cwd, file), mostBytes, decodeText);
-  if (text === undefined) throw new BeltError("usage.invalid", `there is no file ${file}`, { hint: "Check its path." });
+  if (text === undefined)
+    throw new BeltError("usage.invalid", `there is no file ${file}`, {
+      reason: "missing-file",
+      hint: "Check its path.",
+    });
   return text;
 }

@@ -146,7 +146,7 @@ function refuseUnfit(
 ): void {
   const elsewhere = "Run the watcher on this host instead: belt watch unit";
   const refuse = (message: string, hint: string): never => {
-    throw new BeltError("usage.invalid", message, { hint });
+    throw new BeltError("usage.invalid", message, { reason: "credentials", hint });
   };
   // Only belt itself is copied to the machine, without the code of third-party plug-ins.
   for (const [name, account] of accounts)
@@ -180,12 +180,11 @@ function requireCredentials({ what, credentials, personal = [] }: Account, env: 
     throw new BeltError(
       "usage.invalid",
       `${ofThisHost} is set, but a watcher needs its own non-expiring access keys for ${what}`,
-      {
-        hint: `Unset ${ofThisHost}, and set ${credentials.join(" and ")} for this command.`,
-      },
+      { reason: "credentials", hint: `Unset ${ofThisHost}, and set ${credentials.join(" and ")} for this command.` },
     );
   if (missing.length > 0)
     throw new BeltError("usage.invalid", `a watcher on a machine needs ${missing.join(", ")} for ${what}`, {
+      reason: "credentials",
       hint: "Set the missing variables in the environment of this command. Logins and profiles of this host are not copied.",
     });
 }

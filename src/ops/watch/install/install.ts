@@ -77,6 +77,7 @@ async function prepare(
   const applied = revision && (await readRevision(context, managers, revision.digest, signal));
   if (applied?.text !== (await readSpecText(source, deps)).text)
     throw new BeltError("usage.invalid", "the local cluster file differs from the last applied version", {
+      reason: "conflict",
       hint: "Apply it first: belt up",
     });
   const deliveries = new Map<string, Delivery>();

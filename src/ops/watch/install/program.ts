@@ -114,6 +114,7 @@ return 1`;
 export async function requireProgram(file: string): Promise<void> {
   if ((await kindOf(file)) === "file") return;
   throw new BeltError("usage.invalid", `there is no file ${file}`, {
+    reason: "missing-file",
     hint: "Give --program the path of belt's single executable for Linux.",
   });
 }
