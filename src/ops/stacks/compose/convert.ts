@@ -66,7 +66,7 @@ export async function convertStack(
     signal.throwIfAborted();
     if (answer.isAccepted)
       throw new BeltError("usage.invalid", lacks.join("\n  "), {
-        reason: "bad-file",
+        reason: "setting",
         hint: ["Export each variable, or set it in an --env-file; nothing was deployed.", ...unread].join(" "),
       });
     warnings.push(...lacks);

@@ -46,7 +46,7 @@ export async function readSources(
   for (const file of stack.envFiles ?? [])
     if (!(await pathExists(path.resolve(cwd, file)).catch(() => true))) missing.push(`there is no file ${file}`);
   if (missing.length > 1)
-    throw new BeltError("usage.invalid", missing.join("\n"), { reason: "bad-file", hint: "Check their paths." });
+    throw new BeltError("usage.invalid", missing.join("\n"), { reason: "missing-file", hint: "Check their paths." });
   for (const file of stack.envFiles ?? []) {
     const own = readEnvFile(file, await readNamed(cwd, file, mostEnvFileBytes), around);
     for (const [name, variable] of own.variables) values.set(name, variable);
