@@ -66,6 +66,16 @@ it("says that a rollback brings back an earlier secret", async () => {
   expect(again.notes).toContain(warning);
 });
 
+it("keeps stop-first where the earlier start-first could not get its host port", async () => {
+  const ports = [{ target: 80, published: 3001, mode: "host" }];
+  const web = (tag, order) => app(tag, { ports, deploy: { replicas: 2, update_config: { order } } });
+  await deploy({ web: web(1, "start-first"), api: app(1) });
+  await deploy({ web: web(2, "stop-first"), api: app(2) });
+  const { error, notes } = await rollback();
+  expect([error, tags(), stacks().spec("shop_web").UpdateConfig.Order]).toEqual([undefined, ["1", "1"], "stop-first"]);
+  expect(notes).toContain("shop_web keeps order: stop-first");
+});
+
 it("names a service before it removes it", async () => {
   await deploy({ web: app(1) });
   await deploy({ web: app(1), api: app(1) });

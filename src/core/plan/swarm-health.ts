@@ -74,7 +74,7 @@ export function healthLine(health: SwarmHealth): string | undefined {
       return `swarm: quorum lost (${managers.answering} of ${managers.count} managers answer, ${majorityOf(managers.count)} are needed)${movedText(moved) ?? lateText(late) ?? ": belt recover"}`;
     }
     case "locked":
-      return `swarm: locked: ${compressNames(health.machines)} waits for the unlock key: belt swarm unlock`;
+      return `swarm: locked: ${subject(health.machines, "waits", "wait")} for the unlock key: belt swarm unlock`;
     case "silent":
       if (health.isShutOut) return `swarm: unknown, because belt cannot log in to any manager (${health.why})`;
       if (health.expired) return `swarm: ${health.why}: belt recover`;

@@ -1,10 +1,14 @@
 import { isIPv4 } from "node:net";
 import { type ClusterContext, emit } from "../../core/context.ts";
+import { unencryptable } from "../../core/health/encryption.ts";
+import { askNode } from "../../core/health/obstacles.ts";
 import { expiriesInFolder, judgeExpiries } from "../../core/hosts/certificate-expiry.ts";
 import { judgeDisks } from "../../core/hosts/disks.ts";
 import type { MachineView, Observed } from "../../core/observe/observed.ts";
 import { isAtLeast } from "../../core/plan/engine-versions.ts";
 import { runningFaults, soundEnginesText } from "../../core/plan/known-bad.ts";
+import { isEncrypted } from "../../swarm/api/values.ts";
+import { listNetworks } from "../../swarm/stacks/live.ts";
 import {
   areaOf,
   belt,
@@ -64,8 +68,15 @@ const faultChecks: Partial<Record<FindingCode | Rung, keyof typeof checks>> = {
 
 function checkOf(found: Finding): string {
   if (found.code === "host.reboot-due") return "nodes";
+  if (found.code === "host.no-esp") return "overlay";
   if (found.code === "host.port-taken") return "ports";
   return found.rung ? (faultChecks[found.code] ?? faultChecks[found.rung] ?? "nodes") : areaOf(found);
+}
+
+async function encryptedIn(context: Context, observed: Observed, signal: AbortSignal): Promise<readonly string[]> {
+  const nodeId = observed.machines.find(({ name }) => name === observed.by)?.node?.id ?? "";
+  const networks = (await askNode(context, { observed, nodeId }, listNetworks, signal)) ?? [];
+  return networks.flatMap(({ name, settings }) => (isEncrypted(settings["Options"]) ? name : []));
 }
 
 /** Runs every check on a swarm's machines: the diagnosis in `ladder/`, and early warnings such as expiring certificates. Takes no lock, and leaves nothing behind. */
@@ -89,6 +100,8 @@ export async function examine(
   const unread = nodes.filter(({ expiries }) => !expiries.some(({ of }) => of === "manager" || of === "worker"));
   const ports = new Map(nodes.map((node) => [node.name, node.ports]));
   const isAllOff = all.every(({ machine }) => machine?.state.kind === "stopped");
+  const networks = await encryptedIn(context, observed, signal);
+  const machines = all.flatMap(({ name, machine }) => (ports.has(name) && machine) || []);
   const findings = [
     ...climbed.faults.map((one): Finding => {
       const isIntended = one.cause === byOperator || (one.rung === "provider" && isAllOff);
@@ -98,6 +111,7 @@ export async function examine(
     ...nodes.flatMap((node) => judgeDisks(node.name, node.disks)),
     ...(await outdatedRuntimes(nodes, signal)),
     ...all.flatMap((view) => ingressWarnings(view.name, takenOn(context, observed, view, ports.get(view.name)))),
+    ...(await unencryptable(context, { networks, machines }, signal)),
     ...judgeBoot(nodes),
     ...judgeReboots(nodes),
     ...judgeClocks(nodes),
@@ -111,6 +125,7 @@ export async function examine(
     ...(await examineTraffic(context, observed, climbed, signal)).map((one) => beyondTried(context, observed, one)),
   ];
   const texts = { ...checks, engines: soundEnginesText(observed) };
+  if (networks.length > 0) texts.overlay += "; encrypted networks, which also need the protocol ESP, were not tried";
   if (context.spec.engine.proxy)
     texts.outside += ", and containers do not inherit engine.proxy: set HTTP_PROXY in their services";
   const answering = new Set(nodes.map(({ name }) => name));

@@ -10,6 +10,7 @@ import { visibleLine } from "../../util/text/visible.ts";
 import { registryAuthFor } from "../images/login.ts";
 import { type Applying, applyStack, isSame } from "./apply.ts";
 import type { Comparing } from "./compare/compare.ts";
+import { waitsForOwnPort } from "./compare/room.ts";
 import { isSettled } from "./converge.ts";
 import { type Consent, diffWithWarnings, findStack } from "./deploy.ts";
 import { withPins } from "./pins.ts";
@@ -55,7 +56,14 @@ async function prepare(
   const { services: stored, networks, salt } = contentOf(target);
   // An old migration must not meet the new data.
   const migrations = new Set([...stored, ...asRunning(own).services].filter(isMigration).map(nameOf));
-  const services = stored.filter((spec) => !migrations.has(nameOf(spec)));
+  const services = stored
+    .filter((spec) => !migrations.has(nameOf(spec)))
+    .map((spec) => {
+      if (!waitsForOwnPort(spec, own.services.get(nameOf(spec))?.spec, managers.observed.nodes)) return spec;
+      const message = `${nameOf(spec)} keeps order: stop-first, because its tasks hold their host port on all its nodes`;
+      emit(context, { event: "note", message });
+      return withValue(spec, ["UpdateConfig", "Order"], "stop-first");
+    });
   const logins = new Map(
     services.flatMap((spec) => {
       const login = registryAuthFor(context.spec, imageOf(spec));

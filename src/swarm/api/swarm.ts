@@ -6,7 +6,7 @@ import { despiteConflicts } from "../conflict.ts";
 import type { EngineSwarm, InitRequest, JoinRequest, LiveChange, ManagerAddresses, SwarmObject } from "../engine.ts";
 import { defaultDataPathPort } from "../ports.ts";
 import type { EngineCalls, Requests } from "./calls.ts";
-import { labels, tlsInfo } from "./values.ts";
+import { isEncrypted, labels, tlsInfo } from "./values.ts";
 
 /** The swarm as a whole, and this engine's membership in it. */
 export function swarmOf(calls: EngineCalls): EngineSwarm {
@@ -85,9 +85,7 @@ function listsOf(calls: EngineCalls): Pick<EngineSwarm, "stored" | "encryptedNet
     },
     encryptedNetworks: async (signal) => {
       const networks = await calls.list("/networks", networkSchema, signal);
-      return networks.flatMap(({ Name, Options }) =>
-        /^(|1|t|true)$/i.test(Options?.["encrypted"] ?? "no") ? [Name] : [],
-      );
+      return networks.flatMap(({ Name, Options }) => (isEncrypted(Options) ? [Name] : []));
     },
     networks: async (signal) =>
       (

@@ -33,3 +33,8 @@ export const resources = z
 export const tlsInfo = z
   .object({ CertIssuerPublicKey: z.string().nullish(), TrustRoot: z.string().nullish() })
   .nullish();
+
+/** Whether the options of an overlay network turn its encryption on. */
+export function isEncrypted(options: unknown): boolean {
+  return /^(|1|t|true)$/i.test(String(Object(options).encrypted ?? "no"));
+}

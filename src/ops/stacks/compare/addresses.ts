@@ -16,11 +16,7 @@ export function crowdedNetworks(
   const { live, writes } = plan;
   const now = [...live.services.values(), ...live.otherServices].map(({ spec }) => spec);
   const written = new Set(writes.map(({ spec }) => nameOf(spec)));
-  const networks = [
-    ...plan.creates.flatMap(({ kind, spec }) => (kind === "network" ? { network: spec, id: undefined } : [])),
-    ...live.objects.flatMap(({ id, settings }) => (settings ? { network: settings, id } : [])),
-  ];
-  return networks.flatMap(({ network, id }) => {
+  return networksIn(plan).flatMap(({ network, id }) => {
     const [name, subnets] = [nameOf(network), subnetsOf(network).join(" ")];
     const room = id || subnets ? addressesIn(network) : roomIn(subnetSize);
     const own = writes.filter(({ spec }) => isOnNetwork(spec, network, id));
@@ -47,6 +43,17 @@ export function crowdedNetworks(
     const fix = spare && needed === room + 1 ? `${larger} An update with "order: stop-first" fits too.` : larger;
     return warning("stack.network-full", name, message, fix);
   });
+}
+
+/** The networks that there will be after a plan; those that exist have an id. */
+export function networksIn({
+  creates,
+  live,
+}: StackPlan): readonly { readonly network: RawObject; readonly id?: string }[] {
+  return [
+    ...creates.flatMap(({ kind, spec }) => (kind === "network" ? { network: spec } : [])),
+    ...live.objects.flatMap(({ id, settings }) => (settings ? { network: settings, id } : [])),
+  ];
 }
 
 /** The addresses that services are likely to take. */

@@ -12,6 +12,7 @@ import type { StackFiles, StackOptions } from "../types.ts";
 import { idleBackupLabels } from "./backup-labels.ts";
 import { dataLeftBehind } from "./data-guard.ts";
 import type { Disks } from "./disks.ts";
+import { deadNetworks } from "./encrypted.ts";
 import { errorOf, ofExisting } from "./finding.ts";
 import { updateGap } from "./gaps.ts";
 import { missingImages } from "./images.ts";
@@ -49,7 +50,7 @@ export async function compareStack(
   const mayMove = comparing.allowDataLoss === true || context.spec.drain.localVolumes === "move";
   const tasksOf = (name: string) => before.tasks.get(plan.live.services.get(name)?.id ?? "") ?? [];
   const unguarded = context.spec.drain.localVolumes === "move" || plan.isInPlace;
-  const [unpinned, volumes, left, ports, misfits, images, platforms] = await Promise.all([
+  const [unpinned, volumes, left, ports, misfits, images, platforms, dead] = await Promise.all([
     forAll(
       unguarded ? [] : subjects,
       async (one) => (await unpinnedData(one, { cluster: context.spec, nodes, disks, tasks: tasksOf(one.name) })) ?? [],
@@ -68,6 +69,7 @@ export async function compareStack(
     misfitsOf(context.spec, comparing, signal),
     missingImages(context, { plan, managers, subjects }, signal),
     foreignImages(context, { plan, managers, subjects }, signal),
+    deadNetworks(context, comparing, signal),
   ]);
   const placement = subjects.flatMap((subject) => {
     const running = tasksOf(subject.name).filter(
@@ -76,7 +78,7 @@ export async function compareStack(
     return unappliedPlacement(subject, ({ id }) => running.filter(({ nodeId }) => nodeId === id).length);
   });
   const all = [
-    ...[compareNetworks(plan), compareStored(plan), volumes],
+    ...[compareNetworks(plan), dead, compareStored(plan), volumes],
     ...[
       oneForEach(unpinned.flat(), left),
       secondWriters(plan, subjects),

@@ -1,7 +1,7 @@
 import type { OpenSwarm } from "../../../core/observe/open-swarm.ts";
 import { listTasks } from "../../../swarm/api/task-details.ts";
 import type { RawObject, SwarmNode } from "../../../swarm/engine.ts";
-import { modeOf, replicasOf, valueAt } from "../../../swarm/stacks/spec.ts";
+import { fitsOn, modeOf, replicasOf, valueAt } from "../../../swarm/stacks/spec.ts";
 import { tasksOnNode } from "../../../swarm/tasks/on-node.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { belt, type Finding, finding, warning } from "../../../util/finding.ts";
@@ -53,6 +53,21 @@ export async function takenHostPorts(setting: Setting, signal: AbortSignal): Pro
     ];
   });
   return (await Promise.all(found)).flat();
+}
+
+/** Whether a return to an earlier spec would bring back a start-first that finds no node with its host port free. Pure. */
+export function waitsForOwnPort(earlier: RawObject, now: RawObject | undefined, nodes: readonly SwarmNode[]): boolean {
+  const startsFirst = (spec: RawObject): boolean => valueAt(spec, "UpdateConfig", "Order") === "start-first";
+  if (!now || startsFirst(now) || !startsFirst(earlier)) return false;
+  const places = nodes.filter((node) => isOpen(node) && fitsOn(earlier, node));
+  const isFull = places.every((node) => fitsOn(now, node)) && (replicasOf(now) ?? places.length) >= places.length;
+  return (
+    isFull &&
+    sharedClaims(
+      claimsOf(earlier).filter(({ kind }) => kind === "host port"),
+      now,
+    ).length > 0
+  );
 }
 
 /** Whether a service is neither a job nor a one-shot. */

@@ -1,0 +1,19 @@
+import { writeFile } from "node:fs/promises";
+import path from "node:path";
+import { expect, it } from "vitest";
+import { must } from "../support/database.ts";
+import { managersAndWorkers, openRig } from "../support/rig.ts";
+
+it("a deploy and doctor name a kernel without esp4 if, and only if, a network is encrypted", async () => {
+  await using rig = await openRig("esp", managersAndWorkers(1));
+  const lacks = (await must(rig, "up --yes")).includes("has no esp4");
+  const deploy = async (network) => {
+    const web = { image: "localhost:1/none", deploy: { replicas: 0 } };
+    const stack = { services: { web }, networks: { default: network } };
+    await writeFile(path.resolve(rig.state, "../../shop.yml"), JSON.stringify(stack));
+    return await must(rig, "stack deploy -c shop.yml shop");
+  };
+  for (const said of [await deploy({ driver_opts: { encrypted: "" } }), await must(rig, "doctor")])
+    expect(/mg1,node1 has no esp4.*shop_default/s.test(said), said).toBe(lacks);
+  expect(await deploy({ name: "plain" })).not.toContain("esp4");
+});
