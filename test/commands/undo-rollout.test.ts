@@ -154,6 +154,30 @@ describe("undoing a rollout", () => {
     expect(Object.values(world.world().machines).map(({ engine }) => engine)).toEqual(all.map(() => engines[0]));
   });
 
+  it.for(["mg3", "node2"])("begins with %s if its engine runs, but is cut off from the swarm", async (name) => {
+    const groups = groupsOf("mg[1:3]", "node[1:2]");
+    await using world = await openInWorld(groups);
+    await world.up();
+    await world.describe(groups, ", daemon: { debug: true }");
+    await world.up();
+    const { local, swarmId } = mustHave(world.world().machines, name);
+    const set = (change: object): void =>
+      world.change(({ machines }) => ({
+        machines: { ...machines, [name]: { ...mustHave(machines, name), ...change } },
+      }));
+    set({ swarmId: undefined, local: { ...local, state: "pending", isManager: false } });
+    await world.wait(30_000);
+    world.watch(() => world.world().ledger.at(-1) === `restore ${name}` && set({ local, swarmId }));
+    const { machines } = await toUndo(world);
+    const { guard } = await world.with((cluster) => cluster.machines.planUpgrade(machines, { what: "undo" }, signal));
+    expect(guard.verdict).toBe("ask");
+    world.news();
+    expect(await undo(world)).toMatchObject({ kind: "done" });
+    const news = world.news();
+    expect([news[0], news.includes(`drain ${name}`)]).toEqual([`restore ${name}`, false]);
+    expect(news.filter((entry) => entry.startsWith("restore"))).toHaveLength(5);
+  });
+
   it("is refused if it only replaced machines, with what to put back into the file", async () => {
     await using world = await openUp();
     const grown = groupsOf("mg1", "node[1:3]").replace(/(workers.*?) \}/, "$1, size: 2gb }");

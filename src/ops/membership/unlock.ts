@@ -5,6 +5,7 @@ import type { Engine, LocalSwarm, ManagerApi, SwarmNode } from "../../swarm/engi
 import { unlockedNodeKey } from "../../swarm/node-key.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import { subject } from "../../util/ranges/ranges.ts";
 import type { Secret } from "../../util/secret.ts";
 
 type KeyHolder = Pick<ClusterContext, "unlockKeys">;
@@ -13,17 +14,48 @@ type KeyHolder = Pick<ClusterContext, "unlockKeys">;
  * Unlocks a manager if it waits for the unlock key, as it does after a restart in a swarm with autolock.
  *
  * @returns what its engine tells of its swarm then.
- * @throws BeltError `swarm.locked` if no key is known that fits.
+ * @throws BeltError `swarm.locked` if no key is known that fits; see also {@link waitsForQuorum}.
  */
 export async function unlocked(context: KeyHolder, engine: Engine, signal: AbortSignal): Promise<LocalSwarm> {
+  const swarm = await giveKey(context, engine, signal);
+  if (swarm === "waits") throw waitsForQuorum(engine.name);
+  return swarm;
+}
+
+/** The error for a manager that has accepted its key. `locked` are the other managers that are known to need theirs. */
+export function waitsForQuorum(name: string, locked: readonly string[] = []): BeltError {
+  const message = `${name} accepted the unlock key, and is waiting to reach a majority of the managers`;
+  const hint =
+    locked.length > 0
+      ? `${subject(locked, "is", "are")} still locked. Unlock all managers: belt swarm unlock`
+      : "To see which managers are locked, down or cut off: belt status";
+  return new BeltError("engine.unreachable", message, { hint, retryable: true });
+}
+
+/**
+ * {@link unlocked} for callers that can go on while the manager waits: its engine answers an unlock only once it has a leader.
+ *
+ * @param unlock sends one key.
+ */
+export async function giveKey(
+  context: KeyHolder,
+  engine: Engine,
+  signal: AbortSignal,
+  unlock = (key: Secret): Promise<void> => engine.swarm.unlock(key, signal),
+): Promise<LocalSwarm | "waits"> {
   const { swarm } = await engine.info(signal);
   if (swarm.state !== "locked") return swarm;
   for (const key of await context.unlockKeys.read())
     try {
-      await engine.swarm.unlock(key, signal);
+      await unlock(key);
       return (await engine.info(signal)).swarm;
     } catch (error) {
-      if (!isBeltError(error, "swarm.locked")) throw error; // it needs the key before this one
+      if (isBeltError(error, "swarm.locked")) continue; // it needs the key before this one
+      if (!isBeltError(error, "engine.unreachable")) throw error;
+      const now = (await engine.info(signal)).swarm;
+      if (now.state === "pending") return "waits";
+      if (now.state === "active") return now;
+      throw error;
     }
   throw new BeltError("swarm.locked", `${engine.name} is locked, and belt does not have the swarm's unlock key`, {
     hint: `Type the key yourself: belt ssh ${engine.name} --sudo -- docker swarm unlock`,

@@ -4,22 +4,26 @@ import { inspectHost } from "../../core/hosts/inspect/inspect-host.ts";
 import { upgradeEngine } from "../../core/hosts/packages/upgrade-engine.ts";
 import { probeContainer } from "../../core/hosts/probe-container.ts";
 import { runSteps } from "../../core/hosts/run-steps.ts";
-import { observe } from "../../core/observe/observe.ts";
+import { observe, observeKnownNodes } from "../../core/observe/observe.ts";
+import type { Observed } from "../../core/observe/observed.ts";
 import { runtimeText } from "../../core/plan/engine-upgrade.ts";
-import { pickViews } from "../../core/plan/pick.ts";
+import { type PresentView, pickViews } from "../../core/plan/pick.ts";
 import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { isAlive, isMember } from "../../swarm/members.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
 import { noteSettings } from "../membership/reach-again.ts";
+import { giveKey } from "../membership/unlock.ts";
 import { admitTasks, faultOf } from "./health.ts";
 import { rollOrder } from "./order.ts";
 import type { UpgradeKind } from "./packages.ts";
 import { type RolloutKind, type RolloutOptions, Runner } from "./runner.ts";
 
 const maxAtOnce = 16;
-/** How long managers whose engines run again may take to answer. */
-const managersMs = 60_000;
+/** How long nodes whose engines run again may take to return to the swarm. */
+const returnMs = 60_000;
 
 /**
  * Brings engines back to the packages and settings that they had before a rollout.
@@ -55,18 +59,47 @@ interface Undoing extends RolloutOptions {
   readonly results: RunResults;
 }
 
+/** Whether the managers have lost a node, which can then be neither drained nor demoted. */
+function isCutOff(node: SwarmNode | undefined): boolean {
+  return node !== undefined && (node.status === "down" || (isMember(node) && !isAlive(node)));
+}
+
+/** The swarm as it is expected after {@link restoreBroken} has brought these machines back. */
+export function onceRestored(observed: Observed, views: readonly PresentView[]): Observed {
+  const nodes = observed.nodes?.map(
+    (node): SwarmNode =>
+      isMember(node) && views.some((view) => view.node?.id === node.id)
+        ? { ...node, status: "ready", manager: { ...node.manager, reachability: "reachable" } }
+        : node,
+  );
+  return { ...observed, nodes };
+}
+
+/** Whether an engine says that it has not found its way back into the swarm. The managers may notice late, or have no quorum. */
+async function isOutside(context: ClusterContext, machine: Machine, signal: AbortSignal): Promise<boolean> {
+  const { swarm } = await (await reach(context, machine, signal)).engine.info(signal);
+  return swarm.state !== "active" && swarm.state !== "inactive";
+}
+
 /**
- * Restores the engines that run no containers, before all others and with no manager's help: they have no tasks to move, and without
- * them the swarm may have no manager, or no place for the tasks of the others. Returns whether that went well.
+ * Restores the engines that run no containers or are cut off from the swarm, before all others and with no manager's help: they have
+ * no tasks to move, and without them the swarm may have no manager, or no place for the tasks of the others. Those that run are
+ * restarted one at a time, under the quorum guard. Returns whether that went well.
  */
 export async function restoreBroken(context: ClusterContext, request: Undoing, signal: AbortSignal): Promise<boolean> {
   const { names, since, results } = request;
   const broken = new Map<string, KeptEngine>();
-  const targets = pickViews(names, (await observe(context, false, signal)).machines);
-  await mapBounded(targets, maxAtOnce, async ({ name, machine }) => {
+  const targets = pickViews(names, (await observeKnownNodes(context, signal)).machines);
+  await mapBounded(targets, maxAtOnce, async ({ name, machine, node }) => {
     const connection = await context.sessions.connect(machine, answerDeadlineMs, signal);
     const kept = await findKeptEngine(connection, since, signal);
-    if (kept && (kept.isDown || (await faultOf(() => probeContainer(connection, signal), signal))))
+    if (!kept) return;
+    if (
+      kept.isDown ||
+      isCutOff(node) ||
+      (await faultOf(() => probeContainer(connection, signal), signal)) ||
+      (await isOutside(context, machine, signal))
+    )
       broken.set(name, kept);
   });
   signal.throwIfAborted();
@@ -78,18 +111,28 @@ export async function restoreBroken(context: ClusterContext, request: Undoing, s
     method: ({ name }) => (broken.get(name)?.isDown ? "together" : "alone"),
     apply: ({ name, machine }) => restore(context, machine, { kept: broken.get(name), since }, signal),
   };
-  const runner = new Runner(context, kind, request, results);
+  const due = targets.filter(({ name }) => broken.has(name));
+  // The restart of a manager that the swarm has lost already uses up no spare one.
+  const acceptNoSpare = request.acceptNoSpare || !due.some(({ node }) => node && isAlive(node));
+  const runner = new Runner(context, kind, { ...request, acceptNoSpare }, results);
   await runner.enlist(names, signal);
-  await runner.run(rollOrder(targets.filter(({ name }) => broken.has(name))), signal);
+  await runner.run(rollOrder(due.map((view) => ({ ...view, node: undefined }))), signal); // a dead engine stops no tasks
   if (results.failures.length > 0 || context.journal.state.swarmId === undefined) return results.failures.length === 0;
-  const hasManager = runner.done.values().some(({ role }) => role === "manager");
-  const wait = { ms: hasManager ? managersMs : 0, everyMs: 250, what: "the engines run again, but no manager answers" };
-  const isNoted = await poll(context.deps, wait, signal, async () => {
+  const hasManager = due.some(({ role, node }) => role === "manager" || node !== undefined);
+  const wait = { ms: hasManager ? returnMs : 0, everyMs: 250, what: "the restored nodes are not back in the swarm" };
+  let isNoted = false;
+  await poll(context.deps, wait, signal, async () => {
     const { nodes, machines } = await observe(context, true, signal);
     for (const view of nodes ? machines : []) await noteSettings(context, view, broken.get(view.name)?.label, signal);
-    return nodes !== undefined;
+    isNoted = nodes !== undefined;
+    // The guard lets no other manager follow before the swarm counts these again.
+    return isNoted && !machines.some(({ name, node }) => broken.has(name) && isCutOff(node));
   });
-  if (!isNoted) emit(context, { event: "note", message: `${wait.what}. Once a manager answers, run: belt up` });
+  if (!isNoted)
+    emit(context, {
+      event: "note",
+      message: "the engines run again, but no manager answers. Once a manager answers, run: belt up",
+    });
   else for (const { machine } of runner.done.values()) await admitTasks(context, machine, undefined, signal);
   return true;
 }
@@ -105,6 +148,8 @@ async function restore(
   const packages = kept ? [upgradeEngine({ ...kept, isInstalled: kept.packages.length === 0, mayGoBack: true })] : [];
   const steps = [inspectHost, ...packages, restoreEngine(since)];
   await runSteps(context, { session, operation: "bootstrap", isNew: false }, steps, signal);
+  // Its quorum may need the managers that are restored next.
+  if ((await context.unlockKeys.read()).length > 0) await giveKey(context, session.engine, signal);
   return kept ? describe(kept) : "";
 }
 

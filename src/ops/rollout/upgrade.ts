@@ -38,7 +38,7 @@ import {
 } from "./packages.ts";
 import { closeRollout, namesOf, type RolloutKind, type RolloutOptions, Runner, type RunnerOptions } from "./runner.ts";
 import { laterElsewhere } from "./status.ts";
-import { engineReturns, restoreBroken } from "./undo.ts";
+import { engineReturns, onceRestored, restoreBroken } from "./undo.ts";
 
 /** How many machines look for newer packages at a time. */
 const maxAtOnce = 16;
@@ -106,6 +106,13 @@ export async function planUpgrade(
     return version === undefined ? [] : [[name, version] as const];
   });
   const allowed: GuardReport = { verdict: "allowed", reasons: [], offer: undefined };
+  const foreseen =
+    what === "undo"
+      ? onceRestored(
+          observed,
+          due.filter(({ machine }) => found.get(machine.id)),
+        )
+      : observed;
   const versions = new Map(
     upgrades.flatMap(({ name, change }) => enginesIn([change]).map((to) => [name, to] as const)),
   );
@@ -122,7 +129,7 @@ export async function planUpgrade(
     upgrades,
     ...(warnings.length > 0 && { warnings }),
     current: Object.fromEntries(current),
-    guard: what === "undo" && !observed.nodes ? allowed : judgeChange("upgrade", drained, observed),
+    guard: what === "undo" && !observed.nodes ? allowed : judgeChange("upgrade", drained, foreseen),
   };
 }
 

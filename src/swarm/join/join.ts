@@ -59,7 +59,7 @@ export async function joinSwarm(join: SwarmJoin, signal: AbortSignal): Promise<J
     case "member":
       return { nodeId: found.nodeId, effect: "unchanged", node };
     case "foreign":
-      throw foreign(join.engine.name, found.reason);
+      throw foreign(join.engine.name, found.reason, found.isJoining);
     case "half-joined":
       return { nodeId: await finish(join, found, signal), effect: "changed" };
     case "none":

@@ -16,7 +16,8 @@ export type Membership =
       readonly cause: "joining" | "failed" | "dropped" | "locked";
       readonly reason: string;
     }
-  | { readonly kind: "foreign"; readonly reason: string };
+  /** `isJoining`: it is in no swarm yet, but keeps trying an address that is not one of the managers'. */
+  | { readonly kind: "foreign"; readonly reason: string; readonly isJoining?: true };
 
 /** What is known about the swarm that the machine should be in. */
 export interface ExpectedSwarm {
@@ -35,6 +36,8 @@ export function membershipOf(local: LocalSwarm, expected: ExpectedSwarm): Member
     return { kind: "half-joined", nodeId: local.nodeId, cause: "dropped", reason };
   }
   const ours = isOurs(local, expected);
+  if (ours === false && isStillJoining(local))
+    return { kind: "foreign", reason: `it is still trying to join ${local.managers.join(", ")}`, isJoining: true };
   if (ours === false) return { kind: "foreign", reason: whereItIs(local) };
   if (local.state === "active")
     return ours ? { kind: "member", nodeId: local.nodeId } : { kind: "foreign", reason: whereItIs(local) };
@@ -65,6 +68,11 @@ function isOurs(local: LocalSwarm, expected: ExpectedSwarm): boolean | undefined
   if (local.managers.length > 0 && expected.managers.length > 0)
     return local.managers.some((address) => expected.managers.includes(address));
   return undefined;
+}
+
+/** Whether no manager has accepted an engine's join yet. */
+export function isStillJoining({ state, nodeId, managers }: LocalSwarm): boolean {
+  return state === "pending" && nodeId === "" && managers.length > 0;
 }
 
 function whereItIs(local: LocalSwarm): string {

@@ -2,9 +2,9 @@ import { BeltError } from "../../util/errors.ts";
 import { expiredPattern, type Membership } from "./membership.ts";
 
 /** The error for a machine that is in another swarm than the expected one. */
-export function foreign(machine: string, reason: string): BeltError {
+export function foreign(machine: string, reason: string, isJoining = false): BeltError {
   return new BeltError("swarm.foreign", `${machine} is not in this cluster's swarm: ${reason}`, {
-    hint: `belt does not take machines out of another swarm. ${leavingHint(machine)}`,
+    hint: `${isJoining ? "" : "belt does not take machines out of another swarm. "}${leavingHint(machine, isJoining)}`,
   });
 }
 
@@ -20,7 +20,7 @@ export function halfJoined(
 ): BeltError {
   if (found.cause === "locked")
     return new BeltError("swarm.locked", `${machine} is a locked manager: ${found.reason}`, {
-      hint: `Unlock the manager: belt swarm unlock ${machine}`,
+      hint: "Unlock all locked managers: belt swarm unlock",
     });
   if (expiredPattern.test(found.reason))
     return new BeltError("swarm.half-joined", `the swarm certificate of ${machine} has expired`, {
@@ -39,8 +39,11 @@ export function halfJoined(
 }
 
 /** Without `--force`, an engine refuses to leave as a manager, whose state may be the last copy of its swarm's. */
-export function leavingHint(machine: string): string {
-  return `If the machine may leave that swarm, and is a worker there (demote a manager first): belt ssh ${machine} --sudo -- docker swarm leave`;
+export function leavingHint(machine: string, isJoining = false): string {
+  const when = isJoining
+    ? "To cancel that join"
+    : "If the machine may leave that swarm, and is a worker there (demote a manager first)";
+  return `${when}: belt ssh ${machine} --sudo -- docker swarm leave`;
 }
 
 /** The way out for an engine that cannot tell whether it is a manager: leaving would delete its state. */

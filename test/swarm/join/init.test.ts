@@ -65,7 +65,7 @@ describe("init", () => {
     engine.local = { ...engine.local, state: "locked" };
     await expect(initSwarm(engine, init, signal)).rejects.toMatchObject({
       code: "swarm.locked",
-      hint: "Unlock the manager: belt swarm unlock mg0",
+      hint: "Unlock all locked managers: belt swarm unlock",
     });
   });
 

@@ -82,6 +82,15 @@ describe("a machine that is in already", () => {
     expect(engine.joins).toEqual([]);
   });
 
+  it("is said to be still joining after a join to a wrong port", async () => {
+    engine.local = { ...engine.local, state: "pending", nodeId: "", managers: ["10.0.0.1:2378"] };
+    await expect(joinSwarm(join, signal)).rejects.toMatchObject({
+      code: "swarm.foreign",
+      message: "node1 is not in this cluster's swarm: it is still trying to join 10.0.0.1:2378",
+      hint: "To cancel that join: belt ssh node1 --sudo -- docker swarm leave",
+    });
+  });
+
   it("is refused when it is in another swarm, also with leave to repair", async () => {
     engine.enter(new SimulatedSwarm("s2"), "worker", "elsewhere:2377");
     engine.local = { ...engine.local, nodeId: "other-id" };

@@ -1,4 +1,4 @@
-import { compressNames } from "../../../util/ranges/ranges.ts";
+import { subject } from "../../../util/ranges/ranges.ts";
 import { dryRun } from "../../arguments/options.ts";
 import { rotates } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
@@ -27,8 +27,8 @@ export const swarmUnlock: CliCommand = {
       would: "unlock, where it is locked,",
       run: async (cluster, names) => ({
         outcome: await cluster.nodes.unlock(names, context.signal),
-        done: `Unlocked the managers that waited for the key; none of ${compressNames(names)} is locked now`,
-        unchanged: "Nothing changed: no manager was locked",
+        done: `Unlocked the managers that waited for the key; ${subject(names, "is", "are")} unlocked now`,
+        unchanged: `Nothing changed: ${subject(names, "was", "were")} not locked`,
         next: "belt swarm status",
       }),
     }),

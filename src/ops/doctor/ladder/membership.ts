@@ -52,7 +52,7 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
   if (local.state === "locked")
     return found({
       cause: "the manager is locked and needs the swarm's unlock key",
-      fix: belt("swarm unlock", name),
+      fix: nodes ? belt("swarm unlock", name) : belt("swarm unlock"), // alone, it would wait for a quorum
     });
   const owner = nodes?.find(({ id, manager }) => id !== local.nodeId && hostIn(manager?.address ?? "") === lostAddress);
   if (lostAddress && owner)
@@ -74,7 +74,7 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
     });
   const membership = membershipOf(local, { swarmId, nodes, managers });
   if (membership.kind === "foreign" && (nodes || local.swarmId))
-    return found({ cause: membership.reason, ...byHand(leavingHint(name)) });
+    return found({ cause: membership.reason, ...byHand(leavingHint(name, membership.isJoining)) });
   if (membership.kind === "half-joined" && membership.cause === "dropped") {
     const leave = onMachines([name], "docker", "swarm", "leave", "--force");
     return found({
