@@ -123,7 +123,7 @@ const cases: readonly Known[] = [
   {
     pattern: /needs to be unlocked|encrypted and locked|invalid key provided/i,
     code: "swarm.locked",
-    hint: (machine) => `Unlock the manager: belt swarm unlock ${machine}`,
+    hint: () => "Unlock all locked managers: belt swarm unlock",
   },
   {
     pattern: expiredPattern,

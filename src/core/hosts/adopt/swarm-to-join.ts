@@ -1,7 +1,7 @@
 import type { SwarmSpec } from "../../../config/types.ts";
 import type { Machine } from "../../../providers/provider.ts";
 import type { LocalSwarm, SwarmNode } from "../../../swarm/engine.ts";
-import { membershipOf } from "../../../swarm/join/membership.ts";
+import { isStillJoining, membershipOf } from "../../../swarm/join/membership.ts";
 import { settingAside } from "../../../swarm/join/trouble.ts";
 import { isBeltError } from "../../../util/errors.ts";
 import { type Finding, problem, problemOf } from "../../../util/finding.ts";
@@ -53,10 +53,16 @@ const unseen = {
 };
 
 /** Only a worker is told to leave: any other may hold the last copy of its swarm's state. */
-function inOtherSwarm(name: string, { state, isManager }: LocalSwarm, reason: string): Finding {
+function inOtherSwarm(name: string, local: LocalSwarm, reason: string): Finding {
+  const { state, isManager } = local;
   const foreign = (what: string, fix: string): Finding => problem("swarm.foreign", name, `${name} ${what}`, fix);
   if (state === "locked")
     return foreign(`is a manager: ${reason}`, "unlock it, on that host: sudo docker swarm unlock");
+  if (isStillJoining(local))
+    return foreign(
+      `is still trying to join ${local.managers.join(", ")}`,
+      "to cancel that join, run on the host: sudo docker swarm leave",
+    );
   const what = `is in another swarm: ${reason}`;
   if (state !== "active") return foreign(what, `if it may leave that swarm, ${settingAside}`);
   const leaving = isManager ? "demote it from another manager, then run on the host" : "run on the host";

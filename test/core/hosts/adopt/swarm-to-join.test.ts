@@ -49,6 +49,7 @@ it.each<[string, LocalSwarm, SwarmToJoin, string]>([
   ["works in another one than the cluster's", { ...worker, nodeId: "n-x" }, ours, "node1 is in another swarm: "],
   ["waits for its unlock key", { ...out, state: "locked" }, fresh, "its swarm state is locked"],
   ["looks for its managers", { ...worker, state: "pending" }, fresh, "still trying to reach 10.9.9.9:2377"],
+  ["was never accepted", { ...worker, state: "pending", nodeId: "" }, fresh, "node1 is still trying to join 10.9.9.9"],
 ])("a host may not join that %s", async (_, local, swarm, message) => {
   expect(await told(local, swarm)).toContain(message);
 });
