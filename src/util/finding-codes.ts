@@ -39,7 +39,7 @@ export type FindingCode =
   | `network.${"detached" | "names" | "no-traffic" | "mtu" | "outbound"}`
   | `node.${"ghost" | "stranger" | "held"}`
   | "nodes.watcher-exposed"
-  | `paths.${"closed" | "mtu"}`
+  | `paths.${"lossy" | "closed" | "mtu"}`
   | `placement.${"no-room" | "platform"}`
   | `placement.${"no-node" | "node-expected" | "drained-nodes" | "no-image" | "path-missing" | "port-taken"}`
   | `placement.${"port-held" | "not-applied"}`

@@ -204,10 +204,12 @@ async function examineTraffic(
   // Joining a network syncs with its other members over TCP gossip, and stalls if that port is closed.
   const stalling = paths.filter(({ use, protocol, isOpen }) => use === "gossip" && protocol === "tcp" && !isOpen);
   const stalled = new Set(stalling.flatMap(({ from, to }) => [from, to]));
+  const lossy = new Set(faults.flatMap(({ code, machines = [] }) => (code === "paths.lossy" ? machines : [])));
   const whyNoNetwork = (node: Node): string | undefined => {
     const isCutOff = node.managerPort === undefined && toManagers.get(node.name)?.every(({ isOpen }) => !isOpen);
     if (!manager) return "no manager is available to create a test network";
     if (portless.has(node.name)) return "one of the swarm's ports is taken";
+    if (lossy.has(node.name)) return "too many packets are lost";
     if (stalled.has(node.name)) return "swarm ports between the nodes are closed";
     return (
       whyNoClient(node) ??

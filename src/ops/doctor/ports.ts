@@ -22,6 +22,8 @@ export interface Peer extends Pick<MachineReading, "name" | "listening" | "ports
 export interface Path extends Call {
   readonly use: "management" | "gossip" | "data";
   readonly isOpen: boolean;
+  /** The share of its packets that were lost, if that was measured. */
+  readonly lost?: number | undefined;
 }
 
 /** Whether its engine listens on a TCP port. Another program may have the same port at another address. */
@@ -52,10 +54,12 @@ export async function tryPorts(
     const { from, to, use, protocol, port } = path;
     const target = { label: labelOf(path), address: use === "data" ? to.dataPath : to.address, port };
     if (protocol === "tcp") return { kind: "tcp", ...target };
-    return { kind: "udp", ...target, size: 64, awaits: labelOf({ ...path, from: to, to: from }) };
+    // The engine would log each strange packet at its gossip port.
+    const burst = use === "data" ? 32 : 1;
+    return { kind: "udp", ...target, size: 64, burst, awaits: labelOf({ ...path, from: to, to: from }) };
   };
   const parties = group.map((peer) => ({ ...peer, probes: wanted.filter(({ from }) => from === peer).map(probeOf) }));
-  const { proven, unable } = await exchange(parties, [1.6, 1.6], signal);
+  const { proven, lost, unable } = await exchange(parties, [1.6, 1.6], signal);
   const paths = wanted
     .filter(({ from, to, protocol }) => !unable.has(from.name) && (protocol === "tcp" || !unable.has(to.name)))
     .map((path) => ({
@@ -64,6 +68,7 @@ export async function tryPorts(
       to: path.to.name,
       source: path.use === "data" ? path.from.dataPath : path.from.address,
       address: path.use === "data" ? path.to.dataPath : path.to.address,
+      lost: lost.get(labelOf(path)),
       isOpen: proven.has(labelOf(path)),
     }));
   return { paths, unable };

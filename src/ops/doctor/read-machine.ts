@@ -96,7 +96,7 @@ elif timeout ${engineSeconds} docker -H unix:///var/run/docker.sock version >/de
 elif grep -qs '^State:[[:space:]]*[Tt]' "/proc/$pid/status"; then say paused yes; fi
 if has ActiveState=active; then
   ! has UnitFileState=disabled || say disabled yes
-  say complaint "$(run_log docker -S -5min -n 200 | grep level=error | grep -iE 'module=|cluster|swarm|memberlist|gossip|agent' | grep -vE 'Handler for|task\\.id=|resolver' | tail -n 1)"
+  say complaint "$(run_log docker -S -5min -n 200 | grep level=error | grep -iE 'module=|cluster|swarm|memberlist|gossip|agent' | grep -vE 'Handler for|task\\.id=|resolver|error creating cluster object' | tail -n 1)"
   say swarmLog "$(run_log docker -n 2000 | grep 'msg="cluster exited with error' | tail -n 1)"
 else
   command -v dockerd >/dev/null || say uninstalled yes

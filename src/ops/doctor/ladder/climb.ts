@@ -92,9 +92,10 @@ export async function climb(
   const paths = tried.flatMap((one) => one.paths);
   const closed = await pathFaults(paths, { peers, hasFirewall: context.spec.firewall !== undefined }, signal);
   const nodes = all.flatMap(({ node }) => node ?? []);
-  const cutOff = new Set(
-    paths.flatMap(({ from, to, isOpen, use }) => (!isOpen && use === "management" ? [from, to] : [])),
-  );
+  const cutOff = new Set([
+    ...paths.flatMap(({ from, to, isOpen, use }) => (!isOpen && use === "management" ? [from, to] : [])),
+    ...closed.flatMap(({ code, machines = [] }) => (code === "paths.lossy" ? machines : [])),
+  ]);
   const own = [...lower, ...others.flatMap((one) => one.fault ?? [])].filter(
     (found) => !unexplained.some((one) => one.fault === found && cutOff.has(one.name)),
   );

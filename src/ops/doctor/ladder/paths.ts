@@ -11,24 +11,42 @@ import { type Trace, trace } from "./trace.ts";
 /** Above this many closed paths, the rest are not traced: they mostly have the same cause. */
 const mostTraced = 200;
 
+/** From this share of lost packets on, connections stall, and a few dozen packets are enough to tell. */
+const heavyLoss = 0.2;
+
 /** Follows the packets of closed paths, and names where they are lost. `hasFirewall` if the cluster file has one. */
 export async function pathFaults(
   paths: readonly Path[],
   { peers, hasFirewall }: { readonly peers: readonly Peer[]; readonly hasFirewall: boolean },
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
+  const lossy = paths.filter(({ lost = 0 }) => lost >= heavyLoss);
+  const pairs = new Set(lossy.flatMap(({ from, to }) => [`${from} ${to}`, `${to} ${from}`]));
   // In one order, so that all commands print the same words.
   const closed = paths
-    .filter(({ isOpen }) => !isOpen)
+    .filter(({ isOpen, from, to }) => !isOpen && !pairs.has(`${from} ${to}`)) // there, any port may seem closed
     .toSorted((left, right) => naturalCompare(`${left.to} ${left.from}`, `${right.to} ${right.from}`));
-  if (closed.length === 0) return [];
+  if (closed.length === 0) return lossFaults(lossy);
   const traced = closed.slice(0, mostTraced);
   const names = new Set(traced.flatMap(({ from, to }) => [from, to]));
   const connections = new Map(peers.flatMap(({ name, connection }) => (names.has(name) ? [[name, connection]] : [])));
   const traces = await trace(connections, traced, signal);
   const remarks = new Map(peers.flatMap(({ name, remark }) => (remark ? [[name, remark]] : [])));
   const traceOf: Traces = (name, path) => (traced.includes(path) ? traces.get(name) : undefined);
-  return judgePaths(closed, traceOf, hasFirewall, remarks);
+  return [...lossFaults(lossy), ...judgePaths(closed, traceOf, hasFirewall, remarks)];
+}
+
+function lossFaults(lossy: readonly Path[]): readonly Finding[] {
+  if (lossy.length === 0) return [];
+  const machines = [...new Set(lossy.flatMap(({ from, to }) => [to, from]))].sort(naturalCompare);
+  const percent = 10 * Math.round((10 * lossy.reduce((sum, { lost = 0 }) => sum + lost, 0)) / lossy.length);
+  const counters = onMachines(machines, "ip", "-s", "link");
+  return [
+    fault("paths.lossy", machines, `the network between ${compressNames(machines)} is unreliable`, {
+      cause: `about ${percent}% of the test packets are lost`,
+      ...byHand(`repair that network, and look for a bad link or a rate limit: ${counters}`),
+    }),
+  ];
 }
 
 /** Where the packets of a path are lost. Paths with the same `place` have one cause. */
