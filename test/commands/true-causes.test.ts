@@ -50,7 +50,7 @@ test("plan prints a refusal of several lines as up does, and once", () => {
 test.for([
   ["scale workers --json", "argument"],
   ["rollback nothing --json", "not-found"],
-  ["stack deploy -c nothing.yml shop --json", "missing-file"],
+  ["up --plan nothing.json --json", "missing-file"],
   ["rollout undo --yes --json", "not-applicable"],
   ["volume backups --json", "setting"],
 ])("belt %s gives the reason %s", async ([line, reason]) => {

@@ -6,6 +6,8 @@ import { stacksIn } from "../support/world/stacks.ts";
 
 convertInRealTime();
 
+const ofWaits = /^still|it waits for the task that it replaces, which \w+ has not stopped yet$/;
+
 /** A service with a port in host mode on two nodes. `update` deploys its next release, and resolves with the notes. */
 async function open(replicas) {
   const world = await openInWorld(groupsOf("mg1", "node1"));
@@ -15,6 +17,7 @@ async function open(replicas) {
     const web = {
       image: "localhost:1/web:1",
       ports,
+      stop_grace_period: "1m",
       environment: [`V=${release++}`],
       deploy: { replicas, update_config },
     };
@@ -22,7 +25,7 @@ async function open(replicas) {
     await stacksIn(world).deploy(await stacksIn(world).write("shop", JSON.stringify({ services: { web } })), {});
     return world.events
       .slice(from)
-      .flatMap(({ event, message }) => (event === "note" && !/^still/.test(message) ? message : []));
+      .flatMap(({ event, message }) => (event === "note" && !ofWaits.test(message) ? message : []));
   };
   await world.up();
   await update();
