@@ -26,6 +26,9 @@ export async function health(
   const picture = takePicture(context, observed, options, signal);
   const found = await Promise.all([
     healthOf(context, observed, { ...options, picture }, signal),
+    options.allDisks
+      ? import("../core/health/encryption.ts").then((one) => one.encryptionFindings(context, observed, signal))
+      : [],
     overdueBackup(context, signal),
     ofAccess(context, observed, signal),
     ofVolumes(context, observed, picture, signal),

@@ -1,14 +1,11 @@
 import { isIPv4 } from "node:net";
 import { type ClusterContext, emit } from "../../core/context.ts";
-import { unencryptable } from "../../core/health/encryption.ts";
-import { askNode } from "../../core/health/obstacles.ts";
+import { encryptedIn, encryptionFindings } from "../../core/health/encryption.ts";
 import { expiriesInFolder, judgeExpiries } from "../../core/hosts/certificate-expiry.ts";
 import { judgeDisks } from "../../core/hosts/disks.ts";
 import type { MachineView, Observed } from "../../core/observe/observed.ts";
 import { isAtLeast } from "../../core/plan/engine-versions.ts";
 import { runningFaults, soundEnginesText } from "../../core/plan/known-bad.ts";
-import { isEncrypted } from "../../swarm/api/values.ts";
-import { listNetworks } from "../../swarm/stacks/live.ts";
 import {
   areaOf,
   belt,
@@ -73,12 +70,6 @@ function checkOf(found: Finding): string {
   return found.rung ? (faultChecks[found.code] ?? faultChecks[found.rung] ?? "nodes") : areaOf(found);
 }
 
-async function encryptedIn(context: Context, observed: Observed, signal: AbortSignal): Promise<readonly string[]> {
-  const nodeId = observed.machines.find(({ name }) => name === observed.by)?.node?.id ?? "";
-  const networks = (await askNode(context, { observed, nodeId }, listNetworks, signal)) ?? [];
-  return networks.flatMap(({ name, settings }) => (isEncrypted(settings["Options"]) ? name : []));
-}
-
 /** Runs every check on a swarm's machines: the diagnosis in `ladder/`, and early warnings such as expiring certificates. Takes no lock, and leaves nothing behind. */
 export async function examine(
   context: Context,
@@ -101,7 +92,6 @@ export async function examine(
   const ports = new Map(nodes.map((node) => [node.name, node.ports]));
   const isAllOff = all.every(({ machine }) => machine?.state.kind === "stopped");
   const networks = await encryptedIn(context, observed, signal);
-  const machines = all.flatMap(({ name, machine }) => (ports.has(name) && machine) || []);
   const findings = [
     ...climbed.faults.map((one): Finding => {
       const isIntended = one.cause === byOperator || (one.rung === "provider" && isAllOff);
@@ -111,7 +101,7 @@ export async function examine(
     ...nodes.flatMap((node) => judgeDisks(node.name, node.disks)),
     ...(await outdatedRuntimes(nodes, signal)),
     ...all.flatMap((view) => ingressWarnings(view.name, takenOn(context, observed, view, ports.get(view.name)))),
-    ...(await unencryptable(context, { networks, machines }, signal)),
+    ...(await encryptionFindings(context, observed, signal)),
     ...judgeBoot(nodes),
     ...judgeReboots(nodes),
     ...judgeClocks(nodes),
