@@ -77,6 +77,19 @@ it("says within seconds that nothing is lost, and changes nothing", async () => 
   expect(world.news()).toEqual([]);
 });
 
+it("is what a new worker's verification advises beside a dead voter, and mends that", async () => {
+  await using world = await opened();
+  await lose(world, "stopped", "mg3");
+  const grow = () =>
+    world.with(async (cluster) =>
+      cluster.scale(await cluster.planScale([{ group: "workers", to: { count: 3 } }], signal), {}, signal),
+    );
+  expect(JSON.stringify((await grow()).failures)).toMatch(/"mg3".*bring it back or replace it: belt recover/);
+  expect((await recover(world)).kind).toBe("done");
+  expect(votes(world)).toEqual([["mg1", "mg2", "mg3"]]);
+  expect((await grow()).failures).toEqual([]);
+});
+
 it("only starts what is off", async () => {
   await using world = await opened();
   await lose(world, "stopped", "mg1", "mg2", "node1");

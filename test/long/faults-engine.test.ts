@@ -113,6 +113,22 @@ it.each([
   );
 });
 
+it("a damaged file is also found below a data-root that is given as a flag", async () => {
+  await scene.node1.script(`${stop}; ln -s /var/lib/docker /srv/engine; ${overwrite}swarm/worker/tasks.db
+echo 'DOCKER_OPTS="--data-root /srv/engine"' >>/etc/default/docker; ${start}`);
+  const { fix } = await found(/\/srv\/engine\/swarm\/worker\/tasks.db is damaged/);
+  await scene.node1.script("sed -i /data-root/d /etc/default/docker");
+  await mend(fix);
+});
+
+it("a damaged list of images is set aside, and the service returns with its image", async () => {
+  await scene.node1.script(`${stop}; truncate -s 9 image/*/repositories.json; ${start}`);
+  const { output } = await sh((await found(/repositories.json is damaged \(without it, images must be pulled/)).fix);
+  expect(await scene.node1.script("systemctl is-active docker"), output).toBe("active\n");
+  await scene.node1.script(importImage);
+  await untilWell();
+});
+
 it("the watcher repairs a frozen containerd, and stops no container", async () => {
   const file = path.join(scene.folder, "cluster.yml");
   await writeFile(file, (await readFile(file, "utf8")).replace("watch: {}", "watch: { restartAfter: 30s }"));

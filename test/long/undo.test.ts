@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { busyboxTar } from "../support/busybox-image.ts";
-import { engineVersions, offerBothEngines } from "../support/newer-engine.ts";
+import { engineVersions, offerBothEngines, offerCrashingEngine } from "../support/newer-engine.ts";
 import type { Outside } from "../support/outside.ts";
 import { leastOfEach, runningReplicas } from "../support/replicas.ts";
 import { endingOf, failuresOf, managersAndWorkers, openRig, type Rig } from "../support/rig.ts";
@@ -104,6 +104,20 @@ it("undo brings back the former version, also if it is killed", async () => {
   });
   expect(await everything()).toEqual(before);
   expect(least).toEqual({ web: 2 });
+});
+
+it("a package whose engine dies of SIGSEGV is named, and undo brings the former one back", async () => {
+  const before = await everything();
+  await machines[0]?.script(offerCrashingEngine);
+  const upgraded = await rig.belt("upgrade", "engine", "node1", "--yes");
+  expect(upgraded.code).not.toBe(0);
+  expect(upgraded.stdout + upgraded.stderr).toMatch(/killed by SIGSEGV.*belt rollout undo/s);
+  await expect
+    .poll(async () => (await rig.belt("status")).stdout, { timeout: 60_000 })
+    .toMatch(/killed by SIGSEGV.*belt rollout undo/s);
+  const undone = await rig.belt(...undo);
+  expect(endingOf(undone), undone.stdout + undone.stderr).toBe("done");
+  expect(await everything()).toEqual(before);
 });
 
 it("undo restores the only manager, although no manager answers", async () => {

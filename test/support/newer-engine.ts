@@ -15,7 +15,17 @@ export const offerNewerEngine = offer(engineVersions.newer);
 /** The same, and the version that is installed there. */
 export const offerBothEngines = `${offer(engineVersions.newer)}${offer(engineVersions.old)}`;
 
-function offer(version: string): string {
+/** Offers a still newer engine, which tells its version and dies when it is started. */
+export const offerCrashingEngine = offer(
+  "26.2.0",
+  `if [ $package = docker.io ]; then
+    mv $package/usr/sbin/dockerd $package/usr/sbin/dockerd.sound
+    printf '#!/bin/sh\\ncase $1 in --v*) exec /usr/sbin/dockerd.sound "$@" ;; esac\\nkill -SEGV $$\\n' >$package/usr/sbin/dockerd
+    chmod +x $package/usr/sbin/dockerd
+  fi`,
+);
+
+function offer(version: string, alteration = ""): string {
   return `
 repository=/srv/engine-${version}
 mkdir -p $repository && cd $repository
@@ -33,6 +43,7 @@ for package in docker.io docker-cli tini; do
   for program in usr/sbin/dockerd usr/bin/dockerd usr/bin/docker; do
     if [ -f "$package/$program" ]; then sed -i 's/${engineVersions.old}/${version}/g' "$package/$program"; fi
   done
+  ${alteration}
   dpkg-deb --root-owner-group -Znone --build "$package" "$package.deb" >/dev/null
   rm -r "$package"
   { dpkg-deb -f "$package.deb"; echo "Filename: ./$package.deb"; echo "Size: $(stat -c %s "$package.deb")"

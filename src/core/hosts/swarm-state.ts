@@ -9,9 +9,17 @@ import { decodedField, field, mustRunScript } from "./steps/script.ts";
 /** Where engines keep their data unless they are told otherwise. */
 export const usualRoot = "/var/lib/docker";
 
-/** Lines of a shell script that find an engine's data folder, as `$root`, whether it runs or not. */
+/** Lines of a shell script that find an engine's data folder, as `$root`, whether it runs or not. systemd is asked only if a file has the flag. */
 export const findRoot = `
-root=$(sed -n 's/.*"data-root"[[:space:]]*:[[:space:]]*"\\([^"]*\\)".*/\\1/p' /etc/docker/daemon.json 2>/dev/null)
+root=$(sed -n 's/.*"data-root"[[:space:]]*:[[:space:]]*"\\([^"]*\\)".*/\\1/p; s/^[^#]*--data-root.*/--/p' \\
+  /etc/default/docker /etc/systemd/system/docker.service /etc/systemd/system/docker.service.d/*.conf /etc/docker/daemon.json 2>/dev/null || :)
+root=\${root##*'
+'}
+if [ "$root" = -- ]; then
+  root=$(systemctl show -p ExecStart docker)
+  case $root in *DOCKER_OPTS*) root="$root $(sed -n '/^DOCKER_OPTS=/h; \${x;p;}' /etc/default/docker 2>/dev/null || :)" ;; esac
+  root=$(printf %s "$root" | sed -nE "s/.*--data-root[= ]+([^\\"' ]+).*/\\\\1/p")
+fi
 root=\${root:-${usualRoot}}`;
 
 /** How long an engine is paused at most, in seconds, even if this process or the connection ends. Elections begin after 10. */
