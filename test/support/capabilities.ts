@@ -5,7 +5,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
     "test/integration/{budget,idempotence,interrupted,strangers,unanswered}.test.ts",
     "test/long/{locks,reconcile}.test.ts",
   ],
-  backup: ["test/long/{backup,lost-manager,proven-backup,restore-elsewhere,restored-copy}.test.ts"],
+  backup: ["test/long/{backup,lost-manager,proven-backup,restore-elsewhere,restore-overlays,restored-copy}.test.ts"],
   balancer: ["test/long/{balancer,balancer-outcomes,bind,haproxy,https}.test.ts"],
   bootstrap: [
     "test/integration/{docker-repository,host-key,proxy,registries}.test.ts",

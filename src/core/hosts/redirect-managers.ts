@@ -1,6 +1,6 @@
 import { isIPv6 } from "node:net";
 import type { Connection } from "../../ssh/connection.ts";
-import { hostAndPort, managementPort } from "../../swarm/ports.ts";
+import { gossipPort, hostAndPort, managementPort } from "../../swarm/ports.ts";
 import { mustRunScript } from "./steps/script.ts";
 
 /** The service that holds the redirection, and the chain with its rules. */
@@ -13,19 +13,25 @@ const longest = 180;
 /** Marks belt's own routes. No routing daemon uses this number. */
 const routeMark = "proto 237";
 
-/** The rules end with the service, also if this process is killed. A connection without a route would fail before it met them. */
+const endChain = `$tables -w -t nat -D OUTPUT -j ${chain}; $tables -w -t nat -F ${chain}; $tables -w -t nat -X ${chain}`;
+
+/** The service runs `$end`, also if this process is killed. */
+const beginChain = `
+systemctl stop ${unit} 2>/dev/null
+sh -c "$end" 2>/dev/null
+systemd-run --quiet --collect --unit=${unit} -p "ExecStopPost=-/bin/sh -c '$end'" sleep ${longest} || exit 1
+"$tables" -w -t nat -N ${chain} || exit 1`;
+
+/** A connection without a route would fail before it met the rules. */
 const redirectScript = `
 tables=$1 to=$2 port=$3
 shift 3
 in="PREROUTING -p tcp --dport ${managementPort} -m addrtype --dst-type LOCAL -j REDIRECT --to-ports $port"
-end="$tables -w -t nat -D OUTPUT -j ${chain}; $tables -w -t nat -F ${chain}; $tables -w -t nat -X ${chain}"
+end="${endChain}"
 [ -z "$port" ] || end="$end; $tables -w -t nat -D $in"
 for from; do end="$end; ip route del $from ${routeMark}"; done
 link=$(ip -o route get "$(echo "\${to%:*}" | tr -d '[]')" | sed -n 's/.* \\(dev [^ ]*\\).* \\(src [^ ]*\\).*/\\1 \\2/p')
-systemctl stop ${unit} 2>/dev/null
-sh -c "$end" 2>/dev/null
-systemd-run --quiet --collect --unit=${unit} -p "ExecStopPost=-/bin/sh -c '$end'" sleep ${longest} || exit 1
-"$tables" -w -t nat -N ${chain} || exit 1
+${beginChain}
 for from; do
   ip route get "$from" >/dev/null 2>&1 || ip route add "$from" $link ${routeMark}
   "$tables" -w -t nat -A ${chain} -d "$from" -p tcp --dport ${managementPort} -j DNAT --to-destination "$to" || exit 1
@@ -61,6 +67,25 @@ export async function redirectManagers(
     { title: "redirect the engine to the new manager", text: redirectScript, args },
     signal,
   );
+}
+
+const gossipScript = `
+tables=$1 to=$2
+shift 2
+end="${endChain}"
+${beginChain}
+for living; do "$tables" -w -t nat -A ${chain} -d "$living" -j RETURN || exit 1; done
+"$tables" -w -t nat -A ${chain} -p tcp --dport ${gossipPort} -j DNAT --to-destination "$to" || exit 1
+"$tables" -w -t nat -I OUTPUT -j ${chain}`;
+
+/** Leads an engine's search for lost gossip peers to a manager, from which it learns the present ones. Ends any other redirection. */
+export async function redirectGossip(
+  connection: Connection,
+  { living, to }: { readonly living: readonly string[]; readonly to: string },
+  signal: AbortSignal,
+): Promise<void> {
+  const args = [isIPv6(to) ? "ip6tables" : "iptables", to, ...living];
+  await mustRunScript(connection, { title: "redirect the engine's gossip", text: gossipScript, args }, signal);
 }
 
 /** Ends a redirection, if there is one. */

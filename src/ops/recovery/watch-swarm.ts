@@ -13,6 +13,7 @@ import { isShort, unclearText } from "../../swarm/tasks/judge.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import { unlockManager } from "../membership/unlock-swarm.ts";
 import { demotedManagers, desiredManagers, extraManagers, faultsAfter } from "./repair.ts";
+import { reuniteOverlays } from "./reunite-overlays.ts";
 
 /** How the end of a recovery is watched. */
 export interface Watching {
@@ -48,7 +49,7 @@ export async function watchSwarm(context: LiveCluster, watch: Watch, signal: Abo
     .catch(() => signal.throwIfAborted());
 }
 
-/** Runs a container on the manager that the swarm was started from: a ready node may be unable to. A failure goes to the results. */
+/** Checks what "ready" does not tell of the manager that the swarm was started from: containers, and overlay networks. A failure goes to the results. */
 export async function probeManager(
   context: LiveCluster,
   { machine, results }: { readonly machine: Machine; readonly results: RunResults },
@@ -56,6 +57,7 @@ export async function probeManager(
 ): Promise<void> {
   const probe = async (): Promise<PhaseResult> => {
     const hasRun = await probeContainer((await reach(context, machine, signal)).connection, signal);
+    await reuniteOverlays(context, machine, signal);
     return {
       effect: "unchanged",
       detail: hasRun ? "runs containers" : "has no docker command, so no test container was run",

@@ -103,6 +103,8 @@ function get(world: World, call: Call): unknown {
         ...(world.encryptedNetworks ?? []).map((Name) => ({ Id: `id-${Name}`, Name, Options: { encrypted: "" } })),
         ...created(),
       ];
+    case "/networks/ingress":
+      return { Peers: Object.values(world.machines).map(({ machine }) => ({ IP: machine.privateAddress })) };
     case "/containers/json":
       return containersOn(world, call.name);
     case "/volumes":
