@@ -20,7 +20,7 @@ it("a deploy, doctor and status --check name a kernel without esp4 if, and only 
   for (const name of ["mg1", "node1"]) await (await rig.machine(name)).script(importImage);
   const spread = "--mode global --network shop_default --endpoint-mode dnsrr --no-resolve-image";
   await must(rig, `docker service create -q --name spread ${spread} ${image} /bin/sleep 1d`);
-  const { code, stdout } = await rig.belt("status", "--check");
-  expect([code, stdout.includes("has no esp4")], stdout).toEqual([lacks ? 6 : 0, lacks]);
+  const { code, stderr } = await rig.belt("status", "--check");
+  expect([code, stderr.includes("has no esp4")], stderr).toEqual([lacks ? 6 : 0, lacks]);
   expect(await deploy({ name: "plain" })).not.toContain("esp4");
 });

@@ -113,7 +113,7 @@ it("a package whose engine dies of SIGSEGV is named, and undo brings the former 
   expect(upgraded.code).not.toBe(0);
   expect(upgraded.stdout + upgraded.stderr).toMatch(/killed by SIGSEGV.*belt rollout undo/s);
   await expect
-    .poll(async () => (await rig.belt("status")).stdout, { timeout: 60_000 })
+    .poll(async () => (await rig.belt("status")).stderr, { timeout: 60_000 })
     .toMatch(/killed by SIGSEGV.*belt rollout undo/s);
   const undone = await rig.belt(...undo);
   expect(endingOf(undone), undone.stdout + undone.stderr).toBe("done");
