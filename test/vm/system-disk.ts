@@ -3,10 +3,12 @@ import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { execute } from "./execute.ts";
 import { packageSources } from "./package-sources.ts";
-import { folderOf, type Suite } from "./suites.ts";
+import { folderOf } from "./suites.ts";
+import { type System, systems } from "./systems.ts";
 
 /** A Debian that boots, and the way into it. */
 export interface SystemDisk {
+  readonly architecture: System["architecture"];
   readonly disk: string;
   readonly kernel: string;
   readonly initrd: string;
@@ -17,19 +19,21 @@ export interface SystemDisk {
 }
 
 /** Makes the system's disk of Debian's packages, unless there is one by the same recipe. It takes a few minutes. */
-export async function systemDisk(suite: Suite): Promise<SystemDisk> {
-  const folder = path.join(folderOf(suite), "system");
-  const at = (name: string): string => path.join(folder, name);
-  const steps = await recipe(suite);
+export async function systemDisk(name: keyof typeof systems): Promise<SystemDisk> {
+  const folder = path.join(folderOf(name), "system");
+  const at = (file: string): string => path.join(folder, file);
+  const system: System = systems[name];
+  const steps = await recipe(system);
   if ((await readFile(at("recipe"), "utf8").catch(() => "")) !== steps.digest) {
     await rm(folder, { recursive: true, force: true });
     await mkdir(folder, { recursive: true });
-    await execute("mmdebstrap", ...steps.options, suite, at("root"), ...steps.lines);
+    await execute("mmdebstrap", ...steps.options, system.suite, at("root"), ...steps.lines);
     await execute("bash", "-c", steps.finish, "bash", folder);
     await rm(at("root"), { recursive: true });
     await writeFile(at("recipe"), steps.digest);
   }
   return {
+    architecture: system.architecture,
     disk: at("disk"),
     kernel: at("vmlinuz"),
     initrd: at("initrd"),
@@ -38,15 +42,12 @@ export async function systemDisk(suite: Suite): Promise<SystemDisk> {
   };
 }
 
-/** What the system has beside what every Debian has: a kernel, SSH, what README's first command asks for, and its busybox. */
-const packages =
-  "linux-image-amd64,systemd-sysv,dbus,apparmor,openssh-server,ca-certificates,nodejs,npm,busybox-static";
-
-async function recipe(suite: Suite) {
+async function recipe({ suite, architecture, options: own }: System) {
   const { lines, aptConfigurations, copies } = await packageSources(suite);
   const options = [
-    "--variant=important",
-    `--include=${packages}`,
+    `--architectures=${architecture}`,
+    "--skip=check/qemu",
+    ...own,
     ...aptConfigurations.map((file) => `--aptopt=${file}`),
   ];
   const finish = finishing(copies.map(([file, folder]) => `mkdir -p root${folder} && cp "${file}" root${folder}/`));

@@ -25,45 +25,72 @@ const powerOffMs = 120_000;
 /** Boots a fresh Debian, with nothing done to it but `unloading`, a line of bash that takes what it needs from {@link cargoDisk} in /mnt. */
 export async function openVm(suite: Suite, unloading: string): Promise<Vm> {
   const folder = folderOf(suite);
+  const system = await systemDisk(suite);
+  const vm = await bootVm({ folder, system, memoryMiB: 5120, devices: drive(await cargoDisk(folder)) });
+  try {
+    await vm.script(`mount -o ro /dev/vdb /mnt && (${unloading}) && umount /mnt`, bootMs);
+  } catch (error) {
+    await vm[Symbol.asyncDispose]();
+    throw error;
+  }
+  return vm;
+}
+
+/** A virtual machine to start. */
+export interface Hardware {
+  /** For its logs. */
+  readonly folder: string;
+  readonly system: SystemDisk;
+  readonly memoryMiB: number;
+  readonly processors?: number;
+  /** More arguments of QEMU. */
+  readonly devices?: readonly string[];
+}
+
+/** Starts a virtual machine, and waits until it answers on a port of this host's loopback. */
+export async function bootVm(hardware: Hardware): Promise<Vm> {
+  const { folder, system } = hardware;
   await mkdir(folder, { recursive: true });
   const transcript = openTranscript(path.join(folder, "transcript.log"));
-  transcript.line(`The disk of ${suite}, which is made once, and one with the checkout`);
-  const [system, cargo, port] = [await systemDisk(suite), await cargoDisk(folder), await freePort()];
-  transcript.line(`Booting ${suite}`);
-  const qemu = startQemu(folder, { system, cargo, port });
+  const port = await freePort();
+  transcript.line(`Booting ${path.basename(folder)}`);
+  const qemu = startQemu(hardware, port);
   const run = openShell(port, system, transcript);
-  const script = scriptsOf(run);
   try {
     await untilItAnswers(openShell(port, system, silent), qemu);
-    await script(`mount -o ro /dev/vdb /mnt && (${unloading}) && umount /mnt`, bootMs);
   } catch (error) {
     qemu.kill("SIGKILL");
-    throw new Error(`${suite} did not boot:\n${await endOf(consoleLog(folder))}`, { cause: error });
+    throw new Error(`${path.basename(folder)} did not boot:\n${await endOf(consoleLog(folder))}`, { cause: error });
   }
-  return { run, script, [Symbol.asyncDispose]: () => powerOff(run, qemu) };
+  return { run, script: scriptsOf(run), [Symbol.asyncDispose]: () => powerOff(run, qemu) };
 }
 
 const silent: Pick<Transcript, "line"> = { line: () => {} };
 
-interface Parts {
-  readonly system: SystemDisk;
-  readonly cargo: string;
-  readonly port: number;
-}
+const drive = (file: string): readonly string[] => ["-drive", `file=${file},if=virtio,format=raw,snapshot=on`];
 
-/** Starts QEMU, which dies with this process however that ends. What it writes to disks is forgotten. */
-function startQemu(folder: string, { system, cargo, port }: Parts): ChildProcess {
-  const { BELT_VM_ACCELERATOR: accelerator = "tcg,thread=multi" } = process.env;
-  const drive = (file: string): string => `file=${file},if=virtio,format=raw,snapshot=on`;
+const emulated = "tcg,thread=multi";
+const { BELT_VM_ACCELERATOR: accelerator = emulated } = process.env;
+
+/** The arm64 processor is that of a Raspberry Pi 4. */
+const boards = {
+  amd64: { qemu: ["qemu-system-x86_64", "-accel", accelerator, "-cpu", "max"], console: "ttyS0" },
+  arm64: { qemu: ["qemu-system-aarch64", "-accel", emulated, "-M", "virt", "-cpu", "cortex-a72"], console: "ttyAMA0" },
+};
+
+/** Starts QEMU, which dies with this process however that ends. What it writes to the system disk is forgotten. */
+function startQemu({ folder, system, memoryMiB, processors = 2, devices = [] }: Hardware, port: number): ChildProcess {
+  const board = boards[system.architecture];
   const argv = [
-    ...["-accel", accelerator, "-cpu", "max", "-smp", "2", "-m", "5120", "-display", "none", "-monitor", "none"],
+    ...[...board.qemu, "-smp", `${processors}`, "-m", `${memoryMiB}`, "-display", "none", "-monitor", "none"],
     ...["-kernel", system.kernel, "-initrd", system.initrd, "-serial", `file:${consoleLog(folder)}`],
-    ...["-append", "root=/dev/vda rw console=ttyS0 net.ifnames=0 mitigations=off"],
-    ...["-drive", drive(system.disk), "-drive", drive(cargo)],
+    ...["-append", `root=/dev/vda rw console=${board.console} net.ifnames=0 mitigations=off`],
+    ...drive(system.disk),
     ...["-netdev", `user,id=net,hostfwd=tcp:127.0.0.1:${port}-:22`, "-device", "virtio-net-pci,netdev=net,romfile="],
+    ...devices,
   ];
   const log = openSync(path.join(folder, "qemu.log"), "w");
-  return spawn("setpriv", ["--pdeathsig", "KILL", "qemu-system-x86_64", ...argv], {
+  return spawn("setpriv", ["--pdeathsig", "KILL", ...argv], {
     env: { ...process.env, TMPDIR: folder },
     stdio: ["ignore", log, log],
   });
