@@ -165,8 +165,9 @@ it("belt watch adds the workers that waiting tasks need at once, sits out a swin
   });
   expect(least).toBe(2);
   watcher.interrupt();
-  const repairs = (await watcher.ended).stdout.match(/(?<=(repairs|error) +)\S+ \S+/g);
-  expect(repairs.sort()).toEqual(["create node[2:4]:", "remove node2:", "remove node3:", "remove node4:"]);
+  const { stdout } = await watcher.ended;
+  const repairs = stdout.match(/(?<=(repairs|error) +)\S+ \S+/g);
+  expect(repairs.sort(), stdout).toEqual(["create node[2:4]:", "remove node2:", "remove node3:", "remove node4:"]);
 });
 
 it("belt watch starts HAProxy, and recreates its only machine", async () => {
