@@ -4,6 +4,7 @@ import type { Machine } from "../../src/providers/provider.ts";
 import { aCloudRequest, machinesIn, signal, someRequests, specOf } from "../support/cloud-requests.ts";
 import { type CloudUnderTest, clouds, type Rig } from "../support/clouds/all.ts";
 import { bringUp, changesIn, shapeOf, sharedBy } from "../support/clouds/bring-up.ts";
+import { testCallCounts } from "../support/clouds/call-counts.ts";
 import { givenFirewalls } from "../support/clouds/given-firewall.ts";
 import { plannedFrom } from "../support/provider-spec.ts";
 
@@ -18,39 +19,12 @@ const firewall: FirewallSpec = {
   ],
 };
 
-const mostIn = (times: readonly number[], spanMs: number): number =>
-  Math.max(...times.map((end) => times.filter((at) => at > end - spanMs && at <= end).length));
-
 const looksIn = (ledger: Rig["fake"]["ledger"]): number =>
   ledger.calls().filter(({ call }) => /^(Describe|GET )/.test(call.operation)).length;
 
 describe.each(Object.entries(clouds))("%s", (_name, cloud) => {
-  const { plugin, open, calls, withinMs, counts = [100, 1000], budgets = [] } = cloud;
-  test.each(counts)(
-    "makes and removes %i machines with as few calls as the API allows, and breaks no budget",
-    async (count) => {
-      await using rig = await open();
-      const { ledger } = rig.fake;
-      const polls = await rig.run(bringUp(rig, plugin, someRequests(count)));
-      const [[create, creates], [list, aPage, aPoll = 1], [remove, removes]] = [calls.create, calls.list, calls.remove];
-      expect(ledger.counts()[create]).toBe(creates(count));
-      expect(ledger.counts()[list]).toBeLessThanOrEqual(1 + polls * aPoll * Math.ceil(count / aPage));
-      expect(rig.network.clock.elapsed()).toBeLessThan(withinMs(count));
-      const times = ledger.calls().map(({ call }) => call.atMs);
-      for (const [spanMs, most] of budgets) expect(mostIn(times, spanMs)).toBeLessThanOrEqual(most);
-      const machines = await rig.run(rig.provider.list("c1", signal));
-      expect(new Set(machines.map(({ name }) => name)).size).toBe(count);
-      expect(ledger.throttled()).toEqual([]);
-      ledger.clear();
-      const outcomes = await rig.run(rig.provider.remove(machines, signal));
-      expect(outcomes.every(({ kind }) => kind === "removed")).toBe(true);
-      expect(ledger.counts()[remove]).toBe(removes(count));
-      await rig.run(sharedBy(rig.provider).remove("c1", signal));
-      expect(ledger.throttled()).toEqual([]);
-      expect(Object.values(rig.fake.left()).flat()).toEqual([]);
-    },
-    240_000,
-  );
+  const { plugin, open, calls } = cloud;
+  testCallCounts(cloud, 100);
 
   // An idle watcher lists them 31 times an hour, and may use 120 calls.
   test("lists 50 machines with three calls at most", async () => {

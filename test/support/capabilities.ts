@@ -12,7 +12,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
     "test/long/{bare-images,boot-order,host-networks}.test.ts",
   ],
   clouds: [
-    "test/long/cloud-kills.test.ts",
+    "test/long/cloud-{calls,kills}.test.ts",
     "test/integration/{cloud-hosts,digitalocean*}.test.ts",
     "test/long/{aws,azure,cloud-secrets,cloud-test*,digitalocean*,hetzner,moto*,openstack*,thousands}.test.ts",
   ],
@@ -32,7 +32,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   ],
   images: ["test/long/{prune,push}.test.ts"],
   kills: ["test/sweeps/*.test.ts", "test/long/kill-sweep.test.ts"],
-  laptop: ["test/integration/docker-provider.test.ts", "test/long/laptop.test.ts"],
+  laptop: ["test/integration/docker-provider.test.ts", "test/{e2e,long}/laptop.test.ts"],
   keys: ["test/long/rotate*.test.ts"],
   local: [
     "test/integration/local-provider.test.ts",
@@ -50,7 +50,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   packages: ["test/e2e/{binary,oldest-node}.test.ts", "test/long/package-installs.test.ts"],
   promises: [
     "test/promises/scripts/{backup,deploy,library,pages,power,scaling-repeats}.test.ts",
-    "test/promises/stored/plans.test.ts",
+    "test/promises/stored/{cloud-files,plans}.test.ts",
   ],
   recovery: [
     "test/long/{autolock,cut-off,engine-state,expired,full-manager,paused-manager,recover,unlock-key}.test.ts",

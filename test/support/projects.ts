@@ -42,7 +42,7 @@ export const projects = [
     name: "gate:machines",
     need: "machines",
     include: [
-      "test/e2e/{images,laptop,lifecycle,readme,workload}.test.ts",
+      "test/e2e/{images,lifecycle,readme,workload}.test.ts",
       "test/integration/{faults,given-hosts}.test.ts",
       "test/promises/scripts/scaling.test.ts",
     ],
@@ -55,8 +55,8 @@ export const projects = [
       "test/sweeps/*.test.ts",
       "test/long/{access-histories,compose-reference,data-matrix,faulty-engines,template-pairs,workflow}.test.ts",
       "test/long/{large-swarm,thousands,watch-month,watch-volumes}.test.ts",
-      "test/long/{cloud-kills,keys-across-folders,openstack-api,other-folders}.test.ts",
-      "test/promises/stored/plans.test.ts",
+      "test/long/{cloud-calls,cloud-kills,keys-across-folders,openstack-api,other-folders}.test.ts",
+      "test/promises/stored/{cloud-files,plans}.test.ts",
     ],
   },
   // More than four machines at once.
