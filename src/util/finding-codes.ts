@@ -19,7 +19,7 @@ export type FindingCode =
   | `data.${"destroyed" | "left" | "may-move" | "moved-away" | "stranded" | "unmounted" | "covered" | "service-removed"}`
   | `data.${"of-other-stack" | "volume-moved" | "unfit-target" | "job-running" | "start-first" | "shared-by-replicas"}`
   | "data.shared-by-services"
-  | `disks.${"full" | "nearly-full"}`
+  | `disks.${"full" | "nearly-full" | "unavailable"}`
   | `dns.${"missing" | "dead-address" | "other-zone"}`
   | `drifted.${"machine" | "engine" | "role" | "data-path-port" | "address-pools"}`
   | `engine.${"stopped" | "hung" | "damaged" | "api-error" | "no-containerd"}`
