@@ -1,8 +1,9 @@
 import type { Connection } from "../../ssh/connection.ts";
-import { type Finding, finding, unknown } from "../../util/finding.ts";
+import { type Finding, finding, problem, unknown } from "../../util/finding.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
 import { bytesText } from "../../util/text/bytes-text.ts";
 import { readingDeadlineMs } from "../observe/query-swarm.ts";
+import { explainLoss, type Loss, mountFunctions } from "./lost-disks.ts";
 import { onMachines } from "./on-machines.ts";
 import { diskDropInPrefix } from "./steps/paths.ts";
 import { type Fields, mustRunScript, type Script, secondsFor } from "./steps/script.ts";
@@ -19,16 +20,21 @@ export interface Disk {
   readonly freeInodes: number;
   /** Set for a data disk on which the engine keeps nothing of its own. */
   readonly isData?: true;
+  /** Set for a data disk that cannot be used; its numbers are 0 then. */
+  readonly loss?: Loss;
 }
 
 /** Lines of a script that report the disks, for {@link disksIn}; `seconds` is for each. They write nothing. A root that is read-only is always full. */
-export const diskLines = (seconds: number): string => `${findRoot}
+export const diskLines = (seconds: number): string => `${findRoot}${mountFunctions}
 usage() { timeout ${seconds} df -k --output=used,avail,itotal,iavail,target "$1" 2>/dev/null | tail -n +2; }
 for folder in "$root" "$root/volumes" "$root/containers" /var/lib/containerd /var/log /; do
   [ -w "$folder" ] || [ "$folder" = "$root" ] || continue
   say disk "$(usage "$folder")"
 done
-for folder in $(sed -n 's/^RequiresMountsFor=//p' ${diskDropInPrefix}*.conf 2>/dev/null); do say dataDisk "$(usage "$folder")"; done`;
+for folder in $(sed -n 's/^RequiresMountsFor=//p' ${diskDropInPrefix}*.conf 2>/dev/null); do
+  loss=$(loss_of "$folder")
+  if [ -n "$loss" ]; then say "$loss"Disk "0 0 0 0 $folder"; else say dataDisk "$(usage "$folder")"; fi
+done`;
 
 /** How long one disk may take: a part of the host's time, so that a mount that hangs leaves time for the others. */
 export function diskSeconds(connection: Connection): number {
@@ -44,7 +50,10 @@ export function disksIn(fields: Fields): readonly Disk[] {
       const bytes = { usedBytes: Number(used) * 1024, freeBytes: Number(free) * 1024 };
       return [{ mount, ...bytes, inodes: Number(inodes) || 0, freeInodes: Number(freeInodes) || 0 }];
     });
-  const disks = [...read("dataDisk").map((disk): Disk => ({ ...disk, isData: true })), ...read("disk")];
+  const lost = (["missing", "unmounted", "stale"] as const).flatMap((loss) =>
+    read(`${loss}Disk`).map((disk) => ({ ...disk, loss })),
+  );
+  const disks = [...[...read("dataDisk"), ...lost].map((disk): Disk => ({ ...disk, isData: true })), ...read("disk")];
   return [...new Map(disks.map((disk) => [disk.mount, disk])).values()];
 }
 
@@ -64,13 +73,17 @@ const limits = [
   { kind: "warning", share: 0.1, bytes: 10 * 1024 ** 3, inodes: 500_000 },
 ] as const;
 
-/** The full and nearly full disks of a machine, by space or by inodes. Pure. */
+/** The disks of a machine that are lost, or full or nearly full by space or by inodes. Pure. */
 export function judgeDisks(machine: string, disks: readonly Disk[]): readonly Finding[] {
   if (disks.length === 0) {
     const what = `the disks of ${machine} cannot be read`;
     return [unknown("disks.unknown", [machine], what, onMachines([machine], "df", "-h"))];
   }
-  return disks.flatMap(({ mount, usedBytes, freeBytes, inodes, freeInodes, isData }) => {
+  return disks.flatMap(({ mount, usedBytes, freeBytes, inodes, freeInodes, isData, loss }) => {
+    if (loss) {
+      const { cause, fix } = explainLoss(machine, mount, loss);
+      return [problem("disks.unavailable", [machine], `on ${machine}, ${cause}`, fix)];
+    }
     const measures = [
       { unit: "bytes", free: freeBytes, all: usedBytes + freeBytes, left: bytesText(freeBytes), flag: "-h" },
       { unit: "inodes", free: freeInodes, all: inodes, left: `${freeInodes} inodes`, flag: "--inodes" },

@@ -1,4 +1,5 @@
 import type { ClusterContext } from "../../core/context.ts";
+import { diskMountsOf } from "../../core/data/holdings.ts";
 import type { BalancerStatus } from "../../core/health/balancer.ts";
 import { dataFindings } from "../../core/health/data.ts";
 import type { Picture } from "../../core/health/picture.ts";
@@ -108,8 +109,12 @@ async function hostFindingsOf(
   const stuck = [...new Set(waiting.map(({ nodeId }) => nodeId))].slice(0, maxAtOnce);
   const stalled: string[] = [];
   const full = history && new Set(history.flatMap(({ error, nodeId }) => (/no space left/i.test(error) ? nodeId : [])));
-  const asked = machines.flatMap(({ machine, node }) =>
-    machine && node?.status === "ready" && (!full || full.has(node.id) || stuck.includes(node.id)) ? [machine] : [],
+  // A task may run on without its data disk, so `status` waits for no symptom.
+  const hasData = (name: string): boolean => sharesReads(observed) && diskMountsOf(context.spec, name).length > 0;
+  const asked = machines.flatMap(({ name, machine, node }) =>
+    machine && node?.status === "ready" && (!full || full.has(node.id) || stuck.includes(node.id) || hasData(name))
+      ? [machine]
+      : [],
   );
   const results = await mapBounded(asked, maxAtOnce, async (machine) => {
     const connection = await context.sessions.connect(machine, Math.max(timeoutMs, readingDeadlineMs), signal);

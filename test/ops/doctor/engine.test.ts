@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { disksIn, judgeDisks } from "../../../src/core/hosts/disks.ts";
 import { lastLog } from "../../../src/core/hosts/engine/engine-log.ts";
 import { engineFault } from "../../../src/ops/doctor/ladder/engine.ts";
 import { byRestart, fault } from "../../../src/ops/doctor/ladder/fault.ts";
@@ -18,6 +19,19 @@ it("advises no start that has just failed, and undoes the rollout that broke an 
   expect(fixFor(log, { rollouts: { series: { changed: ["n1"], unfinished: [{ machine: "n1" }] } } })).toBe(
     "belt rollout undo",
   );
+});
+
+it.each([
+  ["missingDisk", "is missing", /^belt up$/],
+  ["unmountedDisk", "is attached, but not mounted", /^belt up$/],
+  ["staleDisk", "vanished", /umount --lazy .srv && belt up$/],
+])("reports a %s, whether the engine has stopped or not", (key, phrase, fix) => {
+  const disks = disksIn(new Map([[key, ["0 0 0 0 /srv"]]]));
+  const reading = { name: "n1", engine: "stopped", disks, unit: { masked: [], isInstalled: true } };
+  for (const found of [engineFault(reading, {}, {}), judgeDisks("n1", disks)[0]]) {
+    expect(found.message).toContain(`the data disk for /srv ${phrase}`);
+    expect(`${found.fix}`).toMatch(fix);
+  }
 });
 
 it("sets aside neither a manager's state nor a file of the volumes", () => {

@@ -9,6 +9,7 @@ import { BeltError } from "../../../util/errors.ts";
 import { randomUuid } from "../../../util/random.ts";
 import { emit, type LiveCluster } from "../../context.ts";
 import { optionsOf } from "../../desired.ts";
+import { explainLoss } from "../../hosts/lost-disks.ts";
 import { installTools } from "../../hosts/packages/install-tools.ts";
 import { field, mustRunScript } from "../../hosts/steps/script.ts";
 import { machinesIn } from "../../observe/observed.ts";
@@ -55,6 +56,12 @@ async function provide(context: LiveCluster, session: Session, wish: DiskSpec, s
     throw new BeltError("host.unfit", `${machine.name} cannot mount the disk ${name}: ${obstacle}`, {
       hint: mountHint,
     });
+  if (field(survey, "unmounted") === "stale") {
+    const { cause, fix } = explainLoss(machine.name, mount, "stale");
+    throw new BeltError("host.unfit", `on ${machine.name}, ${cause}`, {
+      hint: `Mount it again, which stops the engine and its tasks: ${fix}`,
+    });
+  }
   const packages = survey.get("lacks");
   if (packages) await installTools(context, session, { title: "install the tools for disks", packages }, signal);
 

@@ -1,14 +1,14 @@
 import type { DiskSpec } from "../../../providers/provider-spec.ts";
 import type { Disk } from "../../../providers/resources/disk.ts";
+import { mountFunctions } from "../../hosts/lost-disks.ts";
 import { diskDropInPrefix, fencedFile } from "../../hosts/steps/paths.ts";
 import type { Script } from "../../hosts/steps/script.ts";
 
 const longMs = 20 * 60_000;
 const headBytes = 4 * 2 ** 20;
 
-const functions = `
+const functions = `${mountFunctions}
 fail() { echo "$*" >&2; exit 1; }
-unit_of() { systemd-escape --path --suffix=mount "$1"; }
 mount_of() { sed -n 's/^RequiresMountsFor=//p' "${diskDropInPrefix}$1.conf" 2>/dev/null; }
 is_small() {
   dumpe2fs -h "$device" 2>/dev/null |
@@ -24,12 +24,13 @@ obstacle() { # name, mount point
   fi
 }`;
 
-/** Reports an `obstacle` if the disk must not be mounted there, whether it is `unmounted` or `small`, and what the host `lacks`. Changes nothing. */
+/** Reports an `obstacle` if the disk must not be mounted there, why it is `unmounted`, whether it is `small`, and what the host `lacks`. Changes nothing. */
 export function surveyScript({ name, mount, sizeGiB }: DiskSpec): Script {
   const text = `${functions}
 say obstacle "$(obstacle "$1" "$2")"
-mountpoint -q "$2" || say unmounted yes
-device=$(sed -n 's/^What=//p' "/etc/systemd/system/$(unit_of "$2")" 2>/dev/null) bytes=$3
+loss=$(loss_of "$2")
+[ -z "$loss" ] || say unmounted "$loss"
+device=$(device_of "$2") bytes=$3
 if is_small; then say small yes; fi
 command -v mkfs.ext4 >/dev/null || say lacks e2fsprogs`;
   return { title: `check the mount point ${mount}`, text, args: [name, mount, String(sizeGiB * 2 ** 30)] };
@@ -51,7 +52,7 @@ uuid=$1 mark=$2 blank=$3 left=${waitSeconds}
 shift 3
 while :; do
   for device; do [ ! -b "$device" ] || break 2; done
-  [ $((left -= 1)) -ge 0 ] || fail "its device $1 did not appear within ${waitSeconds} s"
+  [ $((left -= 1)) -ge 0 ] || fail "its device $1 did not appear within ${waitSeconds} s; detach the disk at the provider, and belt up attaches it again"
   sleep 1
 done
 refuse() { fail "$device $1, so belt leaves it untouched"; }
@@ -69,6 +70,20 @@ say device "$device"`;
   const args = [uuid, isNew ? "new" : "used", blank, ...paths];
   return { title: `prepare the disk ${name}`, text, args, deadlineMs: longMs };
 }
+
+const arrivalRulePrefix = "/etc/udev/rules.d/90-beltkit-disk-";
+const isEngineWanted = "{ systemctl -q is-active docker.socket || systemctl list-jobs | grep -q docker.socket; }";
+
+/**
+ * systemd waits 90 s for a device, and never tries again. This rule of udev starts the engine, and so the mount, whenever the disk
+ * arrives: unless somebody has stopped the engine with its socket, or a stale mount is in the way.
+ */
+const arrivalRule = [
+  'ACTION=="add", SUBSYSTEM=="block", ENV{ID_FS_UUID}=="$uuid"',
+  `RUN+="/bin/sh -c '! systemctl -q is-active $mount && ${isEngineWanted} && systemctl start --no-block docker || :'"`,
+]
+  .join(", ")
+  .replaceAll('"', '\\"');
 
 /**
  * Mounts a disk by its UUID, now and before the engine at each boot, and lets its file system fill it. Reports whether anything
@@ -94,9 +109,11 @@ while [ "$(blockdev --getsize64 "$device")" -lt "$bytes" ]; do
   [ ! -w "$rescan" ] || echo 1 >"$rescan"
   sleep 1
 done
+keep "${arrivalRulePrefix}$name.rules" "${arrivalRule}"
 if mountpoint -q "$mount"; then is_ours; isStale=
 else
-  mkdir -p "$mount" && chattr +i "$mount" || exit 1
+  # systemd may mount the disk at any moment, and its root, inode 2, must not become immutable.
+  (mkdir -p "$mount" && cd "$mount" && { [ "$(stat -c %i .)" = 2 ] || chattr +i .; }) || exit 1
   if is_small; then e2fsck -f -p "$device"; [ $? -gt 1 ] || resize2fs "$device"; fi
   isStale=yes
 fi
@@ -149,7 +166,7 @@ if ! unmount "$mount"; then
   fail "$mount is in use"
 fi
 systemctl disable --quiet "$unit"
-rm -f "$file.off" "/etc/systemd/system/$unit"
+rm -f "$file.off" "${arrivalRulePrefix}$1.rules" "/etc/systemd/system/$unit"
 chattr -i "$mount" && rmdir "$mount"
 systemctl daemon-reload`;
   return { title: `unmount the disk ${name}`, text, args: [name] };

@@ -1,5 +1,6 @@
 import { judgeDisks } from "../../../core/hosts/disks.ts";
 import { restartContainerd, resumeContainerd } from "../../../core/hosts/engine/containerd.ts";
+import { explainLoss } from "../../../core/hosts/lost-disks.ts";
 import { onMachines } from "../../../core/hosts/on-machines.ts";
 import { daemonJsonFile } from "../../../core/hosts/steps/paths.ts";
 import type { JournalState } from "../../../state/journal/state.ts";
@@ -90,7 +91,13 @@ function obstacleOf(reading: MachineReading): Explanation | undefined {
       cause: `dockerd rejects its configuration (${refusal})`,
       ...byHand(`correct ${daemonJsonFile} on ${name}, then run belt up`),
     };
-  return fullDisk(reading);
+  return lostDisk(reading) ?? fullDisk(reading);
+}
+
+/** The engine requires its data disks. The fix of a stale mount also brings the other disks back. */
+function lostDisk({ name, disks }: MachineReading): Explanation | undefined {
+  const lost = disks.find(({ loss }) => loss === "stale") ?? disks.find(({ loss }) => loss);
+  return lost?.loss && explainLoss(name, lost.mount, lost.loss);
 }
 
 function whyStopped({ name, unit }: MachineReading, { isManager }: Standing, history: History): Explanation {
