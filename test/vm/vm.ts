@@ -45,6 +45,8 @@ export interface Hardware {
   readonly processors?: number;
   /** More arguments of QEMU. */
   readonly devices?: readonly string[];
+  /** The end of the kernel's command line. */
+  readonly kernelArguments?: string;
 }
 
 /** Starts a virtual machine, and waits until it answers on a port of this host's loopback. */
@@ -54,7 +56,8 @@ export async function bootVm(hardware: Hardware): Promise<Vm> {
   const transcript = openTranscript(path.join(folder, "transcript.log"));
   const port = await freePort();
   transcript.line(`Booting ${path.basename(folder)}`);
-  const qemu = startQemu(hardware, port);
+  const network = ["-netdev", `user,id=net,hostfwd=tcp:127.0.0.1:${port}-:22`, "-device", networkCard];
+  const qemu = startQemu({ ...hardware, devices: [...drive(system.disk), ...network, ...(hardware.devices ?? [])] });
   const run = openShell(port, system, transcript);
   try {
     await untilItAnswers(openShell(port, system, silent), qemu);
@@ -67,6 +70,10 @@ export async function bootVm(hardware: Hardware): Promise<Vm> {
 
 const silent: Pick<Transcript, "line"> = { line: () => {} };
 
+/** The card for the network with the id `net`. */
+export const networkCard = "virtio-net-pci,netdev=net,romfile=";
+
+/** What a machine writes to such a disk is forgotten. */
 const drive = (file: string): readonly string[] => ["-drive", `file=${file},if=virtio,format=raw,snapshot=on`];
 
 const emulated = "tcg,thread=multi";
@@ -78,15 +85,20 @@ const boards = {
   arm64: { qemu: ["qemu-system-aarch64", "-accel", emulated, "-M", "virt", "-cpu", "cortex-a72"], console: "ttyAMA0" },
 };
 
-/** Starts QEMU, which dies with this process however that ends. What it writes to the system disk is forgotten. */
-function startQemu({ folder, system, memoryMiB, processors = 2, devices = [] }: Hardware, port: number): ChildProcess {
+/** Starts QEMU, which dies with this process however that ends. The system disk and the network are among the devices. */
+export function startQemu({
+  folder,
+  system,
+  memoryMiB,
+  processors = 2,
+  devices = [],
+  kernelArguments = "",
+}: Hardware): ChildProcess {
   const board = boards[system.architecture];
   const argv = [
     ...[...board.qemu, "-smp", `${processors}`, "-m", `${memoryMiB}`, "-display", "none", "-monitor", "none"],
     ...["-kernel", system.kernel, "-initrd", system.initrd, "-serial", `file:${consoleLog(folder)}`],
-    ...["-append", `root=/dev/vda rw console=${board.console} net.ifnames=0 mitigations=off`],
-    ...drive(system.disk),
-    ...["-netdev", `user,id=net,hostfwd=tcp:127.0.0.1:${port}-:22`, "-device", "virtio-net-pci,netdev=net,romfile="],
+    ...["-append", `root=/dev/vda rw console=${board.console} net.ifnames=0 mitigations=off ${kernelArguments}`],
     ...devices,
   ];
   const log = openSync(path.join(folder, "qemu.log"), "w");

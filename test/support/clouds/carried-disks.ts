@@ -13,6 +13,8 @@ export interface PluggedDisk {
   readonly holder: string | undefined;
   /** Where that machine finds it. */
   readonly device: string;
+  /** What the hypervisor tells that machine about it: its serial number, or on Azure its LUN. */
+  readonly serial: string;
 }
 
 const { signal } = new AbortController();

@@ -125,7 +125,8 @@ export async function openCloudTestRig<Cloud extends { readonly resources?: Pick
   };
 }
 
-async function busyboxImage(): Promise<Buffer> {
+/** The archive of the image `localhost:1/busybox:1`. */
+export async function busyboxImage(): Promise<Buffer> {
   const layer = tarOf({ "bin/busybox": await readFile("/bin/busybox"), "bin/sh": { link: "busybox" } });
   return tarOf(savedFiles({ names: [image], layers: [layer] }));
 }

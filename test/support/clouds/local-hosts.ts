@@ -12,6 +12,7 @@ import { generateKeyPair } from "../../../src/ssh/keys.ts";
 import { localContext } from "../local.ts";
 import { temporaryFolder } from "../temporary.ts";
 import { ensureCloudImage } from "./cloud-image.ts";
+import { imageSettings, writeSeed } from "./cloud-init.ts";
 import type { CloudAddresses, CloudHosts, CloudMachine } from "./hosts.ts";
 import { closePublicRange, mapPublicAddress, removeRules, shieldNetwork, unmapPublicAddress } from "./world-side.ts";
 
@@ -158,18 +159,8 @@ async function readdress({ host, signal, behind }: State, id: string): Promise<v
   behind.set(id, { ...found, addresses: { publicAddress, privateAddress } });
 }
 
-/** Source: cloud-init's reference of the NoCloud data source. */
-async function seed(folder: string, machine: CloudMachine, userData = ""): Promise<void> {
-  const seeds = path.join(folder, "upper/var/lib/cloud/seed/nocloud");
-  await mkdir(seeds, { recursive: true });
-  const metaData = {
-    "instance-id": machine.id,
-    "local-hostname": machine.name,
-    "public-keys": machine.authorizedKeys,
-    ...machine.metaData,
-  };
-  await writeFile(path.join(seeds, "meta-data"), JSON.stringify(metaData));
-  await writeFile(path.join(seeds, "user-data"), userData, { mode: 0o600 });
+async function seed(folder: string, machine: CloudMachine, userData: string | undefined): Promise<void> {
+  await writeSeed(path.join(folder, "upper/var/lib/cloud/seed/nocloud"), machine, userData);
   // As on real droplets, this image lets SSH and the engine's ports in, and nothing else: no swarm forms as it is.
   if (machine.image === "docker-20-04") {
     await mkdir(path.join(folder, "upper/etc/ufw"), { recursive: true });
@@ -177,33 +168,7 @@ async function seed(folder: string, machine: CloudMachine, userData = ""): Promi
   }
   const configuration = path.join(folder, "upper/etc/cloud/cloud.cfg.d");
   await mkdir(configuration, { recursive: true });
-  await writeFile(
-    path.join(configuration, "90-cloud.cfg"),
-    machine.user === undefined ? rootSettings : userSettings(machine.user),
-  );
-}
-
-/**
- * As DigitalOcean's images are set up: root logs in with the account's keys, and there is no other user unless the user data
- * makes one. The network is the machine's own. Source: cloud-init's reference of base configuration.
- */
-const rootSettings = `datasource_list: [NoCloud, None]
-disable_root: false
-manage_etc_hosts: true
-users: []
-network: { config: disabled }
-`;
-
-/** As the images of EC2 are set up: one user logs in with the key pair, and root does not. */
-function userSettings(name: string): string {
-  const user = { name, shell: "/bin/bash", sudo: ["ALL=(ALL) NOPASSWD:ALL"], lock_passwd: true };
-  return `datasource_list: [NoCloud, None]
-disable_root: true
-manage_etc_hosts: true
-users: [default]
-system_info: { default_user: ${JSON.stringify(user)} }
-network: { config: disabled }
-`;
+  await writeFile(path.join(configuration, "90-cloud.cfg"), imageSettings(machine));
 }
 
 async function remove(state: State, id: string): Promise<void> {

@@ -21,6 +21,7 @@ export function disksAtAws({ account }: FakeAws): readonly PluggedDisk[] {
       sizeGiB: volume.size,
       holder: instanceOf(account, volume)?.id,
       device: `/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${volume.id.replace("-", "")}`,
+      serial: volume.id.replace("-", ""),
     }));
 }
 
@@ -33,6 +34,7 @@ export function disksAtAzure({ subscription }: FakeAzure): readonly PluggedDisk[
       sizeGiB: Number(disk.properties["diskSizeGB"]),
       holder: vmOf(subscription, disk)?.number.toString(),
       device: `/dev/disk/azure/scsi1/lun${disk.attachment?.lun}`,
+      serial: String(disk.attachment?.lun),
     }));
 }
 
@@ -43,6 +45,7 @@ export function disksAtDigitalOcean({ account }: FakeDigitalOcean): readonly Plu
     sizeGiB: volume.size_gigabytes,
     holder: dropletOf(account, volume)?.id.toString(),
     device: `/dev/disk/by-id/scsi-0DO_Volume_${volume.name}`,
+    serial: volume.name,
   }));
 }
 
@@ -53,6 +56,7 @@ export function disksAtHetzner({ project }: FakeHetzner): readonly PluggedDisk[]
     sizeGiB: volume.size,
     holder: serverOf(project, volume)?.id.toString(),
     device: `/dev/disk/by-id/scsi-0HC_Volume_${volume.id}`,
+    serial: String(volume.id),
   }));
 }
 
@@ -65,5 +69,6 @@ export function disksAtOpenStack({ project }: FakeOpenStack): readonly PluggedDi
       sizeGiB: volume.size,
       holder: volume.holder?.serverId,
       device: `/dev/disk/by-id/virtio-${volume.id.slice(0, 20)}`,
+      serial: volume.id,
     }));
 }

@@ -26,6 +26,8 @@ export interface RealRigOptions {
   readonly reach?: "private" | undefined;
   /** More variables of belt's environment. */
   readonly env?: Readonly<Record<string, string>>;
+  /** What stands behind the machines, if not only local ones. */
+  readonly hosts?: LocalHosts;
 }
 
 /** A cloud that was started, and belt's way to it. */
@@ -44,10 +46,10 @@ interface Started<Cloud> {
  * @param start starts the cloud with these machines behind its own; the cloud disposes of them.
  */
 export async function openRealRig<Cloud extends AsyncDisposable>(
-  { reach }: Pick<RealRigOptions, "reach">,
+  { reach, hosts: given }: Pick<RealRigOptions, "hosts" | "reach">,
   start: (hosts: LocalHosts) => Promise<Started<Cloud>>,
 ): Promise<RealRig<Cloud>> {
-  const hosts = await openLocalHosts(reach);
+  const hosts = given ?? (await openLocalHosts(reach));
   const { cloud, file, variables, idOf } = await start(hosts);
   const text = `${reach ? `ssh: { reach: ${reach} }\n` : ""}${file.text}`;
   const beside = await openBeltBeside({ ...file, text }, variables);
