@@ -69,6 +69,8 @@ export interface SwarmNode {
   readonly message: string;
   readonly address: string;
   readonly engineVersion: string;
+  /** Its system and processor, once it has reported, as constraints name them: `linux` and `x86_64` or `aarch64`. */
+  readonly platform?: Pick<EngineVersion, "os" | "architecture">;
   /** The public key that has signed its certificate, once it has reported. */
   readonly issuer?: string;
   /** The node's CPUs and memory; `undefined` until the node has reported for the first time. */
@@ -133,6 +135,8 @@ export interface SwarmService {
   readonly desired: number;
   /** The placement constraints of its tasks, as written: `node.labels.disk==ssd`. */
   readonly constraints: readonly string[];
+  /** The platforms of its image, if the scheduler knows them. An empty value stands for any. */
+  readonly platforms?: readonly Pick<EngineVersion, "os" | "architecture">[];
   /** The maximum number of its tasks per node; 0 for no limit. */
   readonly maxPerNode: number;
   /** The node labels over whose values its tasks are spread, the most important first. */

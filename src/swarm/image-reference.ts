@@ -50,19 +50,25 @@ export function pushedPath({ repository }: Pick<ImageName, "repository">): strin
 
 /**
  * The name of an image that follows its content: `localhost:1/NAME:HASH`. Times and history do not count, so a build that changes
- * nothing keeps it.
+ * nothing keeps it. An image in several platforms has the hash of each, `HASH-HASH`, so that each can be checked by itself.
  */
-export function referenceOf(
-  name: Pick<ImageName, "repository">,
-  { os, architecture, diffIds, settings }: ImageIdentity,
-): string {
+export function referenceOf(name: Pick<ImageName, "repository">, ...variants: readonly ImageIdentity[]): string {
+  return `${noRegistry}${pushedPath(name)}:${[...new Set(variants.map(hashOf))].sort().join("-")}`;
+}
+
+/** Whether a reference stands for this image. */
+export function refersTo(reference: string, image: ImageIdentity): boolean {
+  return reference.slice(reference.lastIndexOf(":")).includes(hashOf(image));
+}
+
+function hashOf({ os, architecture, diffIds, settings }: ImageIdentity): string {
   const known = Object.fromEntries(settingKeys.map((key) => [key, withoutEmpty(settings[key])]));
-  return `${noRegistry}${pushedPath(name)}:${digest({ os, architecture, diffIds, settings: known })}`;
+  return digest({ os, architecture, diffIds, settings: known });
 }
 
 /** Whether a name is one that belt gives to pushed images. No registry has it. */
 export function isPushedReference(image: string): boolean {
-  return image.startsWith(noRegistry) && /:[0-9a-f]{16}$/.test(image);
+  return image.startsWith(noRegistry) && /:[0-9a-f]{16}(-[0-9a-f]{16})*$/.test(image);
 }
 
 /** What containers take from an image. Engines add keys of their own to these, which differ by version. */

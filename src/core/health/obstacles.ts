@@ -1,4 +1,5 @@
 /** Why tasks do not start, where their own errors do not tell. A deploy, `status`, `doctor` and `ps` all ask here. */
+
 import { z } from "zod";
 import type { EngineCalls, Requests } from "../../swarm/api/calls.ts";
 import { nanosecondsPerMillisecond } from "../../swarm/api/values.ts";
@@ -6,12 +7,13 @@ import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
 import { type Platform, platformsText, runningOn } from "../../swarm/image-reference.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { listServices } from "../../swarm/stacks/live.ts";
-import { container, fitsOn, valueAt } from "../../swarm/stacks/spec.ts";
+import { constraintsOf, container, valueAt } from "../../swarm/stacks/spec.ts";
 import { addressShortages } from "../../swarm/tasks/addresses.ts";
 import { hasEnded, type Obstacle, type TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { slotOf } from "../../swarm/tasks/judge.ts";
 import { lastLinesOf } from "../../swarm/tasks/last-lines.ts";
-import { imagePlatform, nodePlatforms, platformsIn, rebuildFor } from "../../swarm/tasks/platforms.ts";
+import { suits } from "../../swarm/tasks/placement.ts";
+import { imagePlatform, nodePlatform, nodePlatforms, platformsIn, rebuildFor } from "../../swarm/tasks/platforms.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { belt } from "../../util/finding.ts";
 import { visibleLine } from "../../util/text/visible.ts";
@@ -82,7 +84,6 @@ export async function obstaclesOf(
     };
   };
   const services = once((manager, inner) => listServices(manager, {}, inner));
-  const platforms = once(nodePlatforms);
   const shortages = once(async (manager, inner) =>
     addressShortages(manager, { services: (await services()) ?? [], nodes }, inner),
   );
@@ -98,9 +99,8 @@ export async function obstaclesOf(
       const shortage = task.containerId === "" ? (await shortages())?.(task, spec) : undefined;
       return shortage ?? (node && kind === "stalled" ? await notStarted(task, { node, spec, ask }) : undefined);
     }
-    const known = await platforms();
-    const eligible = nodes.flatMap((one) => (fitsOn(spec, one) && known?.get(one.id)) || []);
-    const own = known?.get(task.nodeId);
+    const eligible = nodePlatforms(nodes.filter((one) => suits({ constraints: constraintsOf(spec) }, one)));
+    const own = nodePlatform(nodes.find(({ id }) => id === task.nodeId));
     if (kind === "platform") return unsupported(platformsIn(spec), own ? [own] : eligible);
     return own && unexecutable(await ask((engine, inner) => imagePlatform(engine, task.image, inner)), own, eligible);
   };

@@ -8,7 +8,7 @@ import type { SwarmService } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { noManager } from "../../swarm/managers.ts";
 import type { SwarmWork } from "../../swarm/tasks/moving.ts";
-import { fits, isOpen, type PlacementNode } from "../../swarm/tasks/placement.ts";
+import { isOpen, type PlacementNode, suits } from "../../swarm/tasks/placement.ts";
 import { forAll } from "../../util/async/concurrency.ts";
 import { type Finding, problem, refusal } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -48,7 +48,7 @@ export async function guardEvictions(
   };
   const refusals: Finding[] = [];
   for (const service of services.filter((one) => one.isReplicated && mayKeepData(one))) {
-    const isFit = (node: PlacementNode): boolean => service.constraints.every((one) => fits(one, node));
+    const isFit = (node: PlacementNode): boolean => suits(service, node);
     const places = nodes.filter((node) => isOpen(node) && isFit(node));
     const runsOn = ({ id }: PlacementNode): boolean =>
       tasks.some((task) => task.serviceId === service.id && task.nodeId === id && !task.isEnding);
@@ -79,14 +79,16 @@ export async function guardEvictions(
 
 /** The verdict would take such a change back, but only after the outage. */
 function refuseHomeless({ services, tasks, nodes }: SwarmWork, after: readonly PlacementNode[]): void {
-  const homeless = services.flatMap(({ id, name, isReplicated, constraints }): readonly Finding[] => {
-    const isFit = (node: PlacementNode): boolean => constraints.every((one) => fits(one, node));
+  const homeless = services.flatMap(({ id, name, isReplicated, ...service }): readonly Finding[] => {
+    const isFit = (node: PlacementNode): boolean => suits(service, node);
     if (!isReplicated || after.some(isFit)) return [];
     const busy = new Set(
       tasks.flatMap((task) => (task.serviceId === id && task.state === "running" ? task.nodeId : [])),
     );
     if (!nodes.some((node) => busy.has(node.id) && isOpen(node) && isFit(node))) return [];
-    return [problem("placement.no-node", name, `${name} would stop: no node would satisfy ${constraints.join(", ")}`)];
+    return [
+      problem("placement.no-node", name, `${name} would stop: no node would satisfy ${service.constraints.join(", ")}`),
+    ];
   });
   const ways = ["Keep the label or role, or change the service first. To make the change anyway, add --allow-outage."];
   if (homeless.length > 0) throw refusal("change.harmful", homeless, { after: ways });

@@ -1,6 +1,6 @@
 import type { SwarmService, SwarmTask } from "../../swarm/engine.ts";
 import { roomFinder, type SwarmWork, whyNeverTwice } from "../../swarm/tasks/moving.ts";
-import { fits, isOpen, type PlacementNode } from "../../swarm/tasks/placement.ts";
+import { isOpen, type PlacementNode, suits } from "../../swarm/tasks/placement.ts";
 import type { NodeId } from "../../util/names.ts";
 
 /** One task that should run on another node. */
@@ -113,7 +113,7 @@ interface Move {
 
 /** The move of one task that makes a service's spread most even; `undefined` if none makes it more even. */
 function bestMove(service: SwarmService, all: readonly PlacementNode[], load: Load): Move | undefined {
-  const nodes = all.filter((node) => isOpen(node) && service.constraints.every((one) => fits(one, node)));
+  const nodes = all.filter((node) => isOpen(node) && suits(service, node));
   const own = (nodeId: NodeId): number => load.own(service.id, nodeId);
   const branchOf = ({ labels }: PlacementNode, depth = service.spreadOver.length): string =>
     JSON.stringify(service.spreadOver.slice(0, depth).map((label) => labels[label]));

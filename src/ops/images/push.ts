@@ -16,6 +16,7 @@ import {
   referenceOf,
   runningOn,
 } from "../../swarm/image-reference.ts";
+import { nodePlatforms } from "../../swarm/tasks/platforms.ts";
 import { forAll } from "../../util/async/concurrency.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { diskFault } from "../../util/fs/disk-faults.ts";
@@ -51,10 +52,8 @@ const maxParallel = 32;
 
 /** An image of the local engine, matched against the platforms of some machines. */
 export interface Pushable {
-  /** The references that {@link pushImages} gives to the image on those machines, without repeats. */
-  readonly references: readonly string[];
-  /** The machines' platforms for which the image has no variant. */
-  readonly lacking: readonly Platform[];
+  /** The reference that {@link pushImages} gives to the image on those machines; `undefined` if it runs on none. */
+  readonly reference: string | undefined;
   /** The platforms that the local engine has the image for. */
   readonly offered: readonly Platform[];
   /** The digest by which its registry knows it, if it was pulled or pushed. */
@@ -80,14 +79,44 @@ export async function findPushable(
     const image = parsed && (await findLocalImage({ calls, staging }, name, signal));
     if (!image) return [];
     const offered = await image.variantsFor(platforms);
-    const chosen =
-      platforms.length === 0 ? offered.slice(0, 1) : platforms.flatMap((one) => runningOn(one, offered) ?? []);
-    const references = [...new Set(chosen.map((one) => referenceOf(parsed, one)))];
-    const lacking = platforms.filter((one) => !runningOn(one, offered));
+    const chosen = platforms.length === 0 ? offered.slice(0, 1) : variantsOn(platforms, offered);
+    const reference = chosen.length > 0 ? referenceOf(parsed, ...chosen) : undefined;
     const known = image.digests.find((one) => parseImageName(one)?.repository === parsed.repository);
-    return [[name, { references, lacking, offered, digest: known?.split("@")[1] }] as const];
+    return [[name, { reference, offered, digest: known?.split("@")[1] }] as const];
   });
   return new Map((await Promise.all(found).catch(asLocalFault)).flat());
+}
+
+function variantsOn<T extends Platform>(platforms: readonly Platform[], offered: readonly T[]): readonly T[] {
+  return platforms.flatMap((one) => runningOn(one, offered) ?? []);
+}
+
+/** The nodes whose platforms a reference covers. Drained ones count, so that maintenance does not rename an image. */
+export function receivingNodes({ machines }: ObservedSwarm): readonly SwarmNode[] {
+  return machines.flatMap(({ node }) => node ?? []);
+}
+
+/** An image in the platforms that there are of it, among them the wanted ones if there are such. */
+type Source = (wanted: readonly Platform[]) => Promise<readonly Outgoing[]>;
+
+/** A service names one image, so the variants for the swarm's platforms share a reference. Each keeps its own as a tag. */
+function offerOf(source: Source, platforms: readonly Platform[]): Offer {
+  return async (wanted) => {
+    const offered = await source([wanted, ...platforms]);
+    const used = variantsOn(platforms, offered);
+    return offered.map((one) =>
+      used.includes(one)
+        ? { ...one, reference: referenceOf(nameOf(one.name), ...used), tags: [one.reference, ...one.tags] }
+        : one,
+    );
+  };
+}
+
+interface Pushing extends PushOptions {
+  readonly images: readonly string[];
+  readonly observed: ObservedSwarm;
+  /** Whether a node goes without the images of other platforms, instead of failing. */
+  readonly skipsForeign?: boolean;
 }
 
 /**
@@ -98,12 +127,7 @@ export async function findPushable(
  */
 export async function pushImages(
   context: EngineContext,
-  {
-    images,
-    observed,
-    to,
-    input,
-  }: PushOptions & { readonly images: readonly string[]; readonly observed: ObservedSwarm },
+  { images, observed, to, input, skipsForeign = false }: Pushing,
   signal: AbortSignal,
 ): Promise<readonly NodePush[]> {
   if (images.length === 0 && input === undefined) return [];
@@ -111,12 +135,14 @@ export async function pushImages(
   await using calls = input === undefined ? await openLocalEngine(context.deps, signal) : undefined;
   await using staging = new Staging(context.deps.clock, signal);
   const names = [...new Set(images)];
-  const offers = calls
+  const sources = calls
     ? await Promise.all(names.map((name) => fromEngine(calls, staging, name, signal)))
     : await fromArchive(context, { staging, names, input: input ?? "" }, signal);
+  const platforms = nodePlatforms(receivingNodes(observed));
+  const offers = sources.map((source) => offerOf(source, platforms));
   if (!to) noteUnmanaged(context, observed);
   const manager = observed.leader.managers;
-  return await forAll(targets, (view) => pushTo(context, { view, offers, manager }, signal), maxParallel);
+  return await forAll(targets, (view) => pushTo(context, { view, offers, manager, skipsForeign }, signal), maxParallel);
 }
 
 /** The machines of a push. @throws BeltError `usage.no-such-machine` */
@@ -156,12 +182,12 @@ function outgoingAs(name: string, image: ImageIdentity, content: Outgoing["conte
   return { ...image, name, reference: referenceOf(parsed, image), tags, content };
 }
 
-async function fromEngine(calls: EngineCalls, staging: Staging, name: string, signal: AbortSignal): Promise<Offer> {
+async function fromEngine(calls: EngineCalls, staging: Staging, name: string, signal: AbortSignal): Promise<Source> {
   nameOf(name);
   const image = await findLocalImage({ calls, staging }, name, signal).catch(asLocalFault);
   if (image)
     return async (wanted) =>
-      (await image.variantsFor([wanted]).catch(asLocalFault)).map((one) =>
+      (await image.variantsFor(wanted).catch(asLocalFault)).map((one) =>
         outgoingAs(name, one, (present) => one.content(present).catch(asLocalFault)),
       );
   throw new BeltError("usage.invalid", `the local engine has no image ${name}`, {
@@ -180,7 +206,7 @@ async function fromArchive(
   context: EngineContext,
   { staging, names, input }: Archived,
   signal: AbortSignal,
-): Promise<readonly Offer[]> {
+): Promise<readonly Source[]> {
   for (const name of names) nameOf(name);
   const title = typeof input === "string" ? input : "the input";
   const work = `reading ${title}`;
@@ -241,12 +267,13 @@ interface Target {
   readonly view: PresentView;
   readonly offers: readonly Offer[];
   readonly manager: ManagerApi;
+  readonly skipsForeign: boolean;
 }
 
 /** One image after another, so that a layer that they share is sent once. */
 async function pushTo(
   context: EngineContext,
-  { view, offers, manager }: Target,
+  { view, offers, manager, skipsForeign }: Target,
   signal: AbortSignal,
 ): Promise<NodePush> {
   signal.throwIfAborted();
@@ -264,8 +291,9 @@ async function pushTo(
       try {
         images.push(await deliver(context, { session, offer }, signal));
       } catch (error) {
-        errors.push(error);
-        if (!isBeltError(error, "engine.unfit")) break; // after an image for another platform, the next may fit
+        const isForeign = isBeltError(error, "engine.unfit");
+        if (!(isForeign && skipsForeign)) errors.push(error);
+        if (!isForeign) break; // after an image for another platform, the next may fit
       }
     if (view.node) await labelNode(manager, view.node, images, signal);
   } catch (error) {

@@ -12,7 +12,7 @@ import {
   isPushedReference,
   parseImageName,
   pushedPath,
-  referenceOf,
+  refersTo,
   type StoredImage,
 } from "../../swarm/image-reference.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
@@ -56,9 +56,14 @@ export async function openRelay(
   const found = new Map<Needed, Promise<readonly Outgoing[]>>();
   const find = (image: Needed): Promise<readonly Outgoing[]> => {
     const likely = holders.filter((node) => pushedTo(node).includes(image.path));
-    const ids = new Set(likely.map(machineOf));
-    const sources = [...machines.values()].filter(({ id, state }) => ids.has(id) && state.kind === "running");
-    const platforms = found.get(image) ?? search(context, { image, sources, staging }, signal);
+    const among = (nodes: readonly SwarmNode[]): Promise<readonly Outgoing[]> => {
+      const ids = new Set(nodes.map(machineOf));
+      const sources = [...machines.values()].filter(({ id, state }) => ids.has(id) && state.kind === "running");
+      return search(context, { image, sources, staging }, signal);
+    };
+    // Under one name, each node has only the variant for its own processor.
+    const kinds = [...Map.groupBy(likely, ({ platform }) => platform?.architecture).values()];
+    const platforms = found.get(image) ?? Promise.all(kinds.map(among)).then((all) => all.flat());
     found.set(image, platforms);
     return platforms;
   };
@@ -151,7 +156,7 @@ async function search(
       for (const copy of copies.filter((one) => one.reference === reference))
         try {
           const content = await staging.export(copy.calls, copy.stored, presentLayers);
-          if (referenceOf({ repository: image.path }, content) === reference) return content;
+          if (refersTo(reference, content)) return content;
           throw new Error(`on ${copy.calls.name}, ${reference} is not the image that was pushed`);
         } catch (error) {
           failure = error;

@@ -1,15 +1,18 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
 import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
+import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
 import { type Platform, platformsText, runningOn } from "../../swarm/image-reference.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
 import { nodePlatforms } from "../../swarm/tasks/platforms.ts";
 import { BeltError } from "../../util/errors.ts";
-import { quoteArgument } from "../../util/process/shell.ts";
+import { nodeNames } from "./compare/finding.ts";
 
 /** What services name in place of an image, and whether belt sends that. */
 export interface Chosen {
   readonly reference: string;
   readonly isSent: boolean;
+  /** The scheduler's list of platforms, if the image does not run on all nodes. */
+  readonly platforms?: readonly RawObject[];
 }
 
 interface Choosing {
@@ -21,57 +24,57 @@ interface Choosing {
 
 /**
  * Chooses for each image that this host's engine has. One that it has pulled for another platform than that of the nodes comes from its
- * registry, by the same digest.
+ * registry, by the same digest. Otherwise an image for only some of the nodes keeps its services on those.
  *
- * @throws BeltError `engine.unfit` if no one image runs on all nodes that take tasks.
+ * @throws BeltError `engine.unfit` if an image runs on no node that takes tasks.
  */
 export async function referencesToPush(
   context: LiveCluster,
   { images, managers, published }: Choosing,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, Chosen>> {
-  const { findPushable } = await import("../images/push.ts");
-  const platforms = await platformsOfNodes(managers, signal);
-  const found = await findPushable(context, { images, platforms }, signal);
+  const { findPushable, receivingNodes } = await import("../images/push.ts");
+  const nodes = receivingNodes(managers.observed);
+  const platforms = nodePlatforms(nodes.some(isOpen) ? nodes.filter(isOpen) : nodes);
+  const found = await findPushable(context, { images, platforms: nodePlatforms(nodes) }, signal);
   const note = (message: string) => emit(context, { event: "note", message: `not pushed, because ${message}` });
   const absent = images.filter((image) => !found.has(image));
   if (absent.length > 0) note(`the local Docker engine has no such image: ${absent.join(", ")}`);
   const chosen = new Map<string, Chosen>();
-  for (const [image, { references, lacking, offered, digest }] of found) {
-    const [reference] = references;
-    if (reference !== undefined && references.length === 1 && lacking.length === 0) {
-      chosen.set(image, { reference, isSent: true });
-      continue;
-    }
+  for (const [image, { reference, offered, digest }] of found) {
+    const lacking = platforms.filter((one) => !runningOn(one, offered));
     // The digest tells a pulled image from a build of the same name, for which the registry's image is no substitute.
     const pinned = image.includes("@") ? image : digest && `${image}@${digest}`;
-    const has = pinned && (await published(image, pinned));
+    const has = lacking.length > 0 && pinned && (await published(image, pinned));
     if (has && platforms.every((one) => runningOn(one, has))) {
       note(`the nodes can pull the same image from its registry for ${platformsText(platforms)}: ${image}`);
       chosen.set(image, { reference: pinned, isSent: false });
       continue;
     }
-    const wanted = platformsText(platforms).replaceAll(" ", "");
-    const [message, hint] =
-      lacking.length > 0
-        ? [
-            `${image} is for ${platformsText(offered)}, and there are nodes with ${platformsText(lacking)}`,
-            `Build it with docker build --platform ${wanted}, or fetch it with docker pull --platform ${wanted}.`,
-          ]
-        : [
-            `the nodes have several platforms (${wanted}), but --push can give a service only one platform of ${image}`,
-            `Send each node the image for its platform with belt push ${quoteArgument(image)}, then deploy without --push.`,
-          ];
-    throw new BeltError("engine.unfit", message, { hint: `Nothing was changed. ${hint}` });
+    if (reference === undefined || (lacking.length > 0 && lacking.length === platforms.length)) {
+      const wanted = platformsText(platforms).replaceAll(" ", "");
+      const message = `${image} is for ${platformsText(offered)}, and there are nodes with ${platformsText(lacking)}`;
+      throw new BeltError("engine.unfit", message, {
+        hint: `Nothing was changed. Build it with docker build --platform ${wanted}, or fetch it with docker pull --platform ${wanted}.`,
+      });
+    }
+    const served = nodes.filter((node) => nodePlatforms([node]).every((one) => runningOn(one, offered)));
+    if (lacking.length > 0)
+      emit(context, {
+        event: "note",
+        message: `${image} is not built for ${platformsText(lacking)}, so its services can run only on ${nodeNames(served)}`,
+      });
+    chosen.set(image, {
+      reference,
+      isSent: true,
+      ...(served.length < nodes.length && { platforms: allowing(served) }),
+    });
   }
   return chosen;
 }
 
-/** The platforms of belt's machines that take tasks, without repeats. */
-async function platformsOfNodes(managers: OpenSwarm, signal: AbortSignal): Promise<readonly Platform[]> {
-  const open = new Set(managers.observed.machines.flatMap(({ node }) => (node && isOpen(node) ? [node.id] : [])));
-  const platforms = [...(await nodePlatforms(managers.calls, signal))].flatMap(([id, one]) =>
-    open.has(id) ? [[platformsText([one]), one] as const] : [],
-  );
-  return [...new Map(platforms).values()];
+/** The list of platforms that lets a service onto such nodes. It has their own spelling, which the scheduler always matches. */
+function allowing(nodes: readonly SwarmNode[]): readonly RawObject[] {
+  const names = new Set(nodes.flatMap(({ platform }) => platform?.architecture ?? []));
+  return [...names].sort().map((Architecture) => ({ Architecture, OS: "linux" }));
 }

@@ -105,8 +105,9 @@ export async function desiredStack(context: LiveCluster, sources: Sources, signa
   const pin = pinning(context, sources, ask, unpinned);
   const withImage = async ({ spec: dockers }: (typeof services)[number]): Promise<RawObject> => {
     const spec = withReferences(dockers, (reference) => stored.get(keyOf(reference)) ?? reference);
-    const { reference } = pushed.get(namedImage(spec)) ?? {};
-    return reference === undefined ? await pin(spec, logins.get(nameOf(spec))) : withValue(spec, imagePath, reference);
+    const { reference, platforms } = pushed.get(namedImage(spec)) ?? {};
+    if (reference === undefined) return await pin(spec, logins.get(nameOf(spec)));
+    return withValue(platforms ? withValue(spec, platformsPath, platforms) : spec, imagePath, reference);
   };
   // A request that has to queue would use up the registry's time.
   const atOnce = sources.managers.calls.parallel;

@@ -6,7 +6,6 @@ import type { RawObject, SwarmNode, SwarmTask } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { roomOn } from "../../swarm/tasks/moving.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
-import { nodePlatforms, platformsIn } from "../../swarm/tasks/platforms.ts";
 import type { Comparing } from "./compare/compare.ts";
 import { askEach } from "./compare/disks.ts";
 
@@ -16,21 +15,10 @@ export async function openPlacer(
   { managers, disks }: Pick<Comparing, "managers" | "disks">,
   signal: AbortSignal,
 ): Promise<(specs: readonly RawObject[], fitting: readonly SwarmNode[]) => Promise<readonly SwarmNode[]>> {
-  const [listed, running, platforms] = await Promise.all([
-    managers.services.list(signal),
-    managers.tasks.list(undefined, signal),
-    nodePlatforms(managers.calls, signal),
-  ]);
+  const [listed, running] = await Promise.all([managers.services.list(signal), managers.tasks.list(undefined, signal)]);
   const services = [...listed];
   const tasks: Pick<SwarmTask, "nodeId" | "serviceId">[] = running.filter(({ isEnding }) => !isEnding);
   const lasting = new Set(cluster.machines.map(({ name }) => name));
-  const runsImage = ({ id }: SwarmNode, spec: RawObject): boolean => {
-    const offered = platformsIn(spec);
-    return (
-      offered.length === 0 ||
-      offered.some(({ architecture }) => ["", platforms.get(id)?.architecture].includes(architecture))
-    );
-  };
   return async (specs, fitting) => {
     const coming = specs.map(serviceOfSpec);
     services.push(...coming);
@@ -46,7 +34,7 @@ export async function openPlacer(
         (one, index) => roomOn(node, one, { services, tasks: [...there, ...tasksOf(node).slice(0, index)] }) > 0,
       );
       const drawbacks = [
-        answer?.length !== 0 || !specs.every((spec) => runsImage(node, spec)),
+        answer?.length !== 0,
         !hasRoom,
         !lasting.has(machineNameOf(node)),
         node.role === "manager",

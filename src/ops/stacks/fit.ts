@@ -79,7 +79,9 @@ function unplaced(setting: Setting, { spec, changed }: StackPlan["writes"][numbe
   }
   const fix = chosen
     ? `To let ${machineNameOf(chosen)} take tasks, including tasks of other services, run "${activation([chosen])}".`
-    : 'Compare its constraints with the nodes, which "belt status" lists.';
+    : constraints.some((one) => /platform\.arch\s*==\s*a(md|rm)64/.test(one))
+      ? "In a constraint, write x86_64 for amd64, and aarch64 for arm64."
+      : 'Compare its constraints with the nodes, which "belt status" lists.';
   // Tasks that stay, such as a one-shot that has completed, need no node.
   const needsNew =
     changed.length === 0 || replacesTasks(changed) || changed.some(({ path }) => path.includes(needsLabel));

@@ -1,7 +1,9 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
 import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
-import { imageOf } from "../../swarm/stacks/spec.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { imageOf, pushedNameOf } from "../../swarm/stacks/spec.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
+import { hasPlatform, platformsIn } from "../../swarm/tasks/platforms.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { NodePush } from "../images/push.ts";
 import type { StackPlan } from "./plan.ts";
@@ -15,19 +17,28 @@ export async function push(
   if (plan.desired.pushes.length === 0) return false;
   await context.lock.assertHeld();
   const { pushImages } = await import("../images/push.ts");
-  const pushes = await pushImages(context, { images: plan.desired.pushes, observed }, signal);
+  const pushes = await pushImages(context, { images: plan.desired.pushes, observed, skipsForeign: true }, signal);
   const open = new Set(observed.machines.filter(({ node }) => node && isOpen(node)).map(({ name }) => name));
   const { error } = pushes.find((one) => one.error && open.has(one.machine)) ?? {};
   if (error) throw error;
-  const planned = new Set(plan.desired.services.map(imageOf));
-  const otherOn = ({ images }: NodePush) => images.find(({ reference }) => !planned.has(reference));
-  const [rebuilt] = pushes.flatMap((one) => (open.has(one.machine) && otherOn(one)) || []);
+  // A rebuild changes the reference, or leaves out a platform that the plan counts on.
+  const nodes = new Map<string, SwarmNode | undefined>(observed.machines.map(({ name, node }) => [name, node]));
+  const lackedBy = ({ machine, images }: NodePush) =>
+    plan.desired.services.find(
+      (spec) =>
+        plan.desired.pushes.includes(pushedNameOf(spec) ?? "") &&
+        hasPlatform(nodes.get(machine) ?? {}, platformsIn(spec)) &&
+        !images.some(({ reference }) => reference === imageOf(spec)),
+    );
+  const [rebuilt] = pushes
+    .filter(({ machine }) => open.has(machine))
+    .map(lackedBy)
+    .filter(Boolean);
   if (rebuilt)
-    throw new BeltError("engine.conflict", `an image was rebuilt during the deploy: ${rebuilt.reference}`, {
+    throw new BeltError("engine.conflict", `an image was rebuilt during the deploy: ${pushedNameOf(rebuilt)}`, {
       hint: "No service was changed. Run the same command again.",
     });
-  // A drained node of another platform has the image under another reference.
-  const missed = pushes.filter((one) => one.error ?? otherOn(one)).map(({ machine }) => machine);
+  const missed = pushes.filter((one) => one.error ?? lackedBy(one)).map(({ machine }) => machine);
   if (missed.length > 0)
     emit(context, {
       event: "note",

@@ -6,7 +6,7 @@ import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import { listTasks } from "../../swarm/api/task-details.ts";
 import type { RawObject, SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { fits, isOpen } from "../../swarm/tasks/placement.ts";
+import { isOpen, suits } from "../../swarm/tasks/placement.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -94,9 +94,7 @@ async function nodesWithData(
   }: Original & { readonly mounts: readonly SpecMount[]; readonly lately: readonly SwarmNode[] },
   signal: AbortSignal,
 ): Promise<readonly SwarmNode[]> {
-  const allowed = [...new Set([...lately, ...observed.nodes])].filter((node) =>
-    service.constraints.every((one) => fits(one, node)),
-  );
+  const allowed = [...new Set([...lately, ...observed.nodes])].filter((node) => suits(service, node));
   if (allowed.length < 2) return allowed;
   const only = ({ name }: Holding): boolean => mounts.some((mount) => isSourceOf(mount, name));
   const answers = await mapBounded(allowed, maxQueriesAtOnce, async (node) => {

@@ -8,7 +8,7 @@ import type { Resources, SwarmNode, SwarmService, TaskRecord } from "../../swarm
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { isShort, judgeAll } from "../../swarm/tasks/judge.ts";
 import { roomOn } from "../../swarm/tasks/moving.ts";
-import { fits, isOpen, type PlacementNode } from "../../swarm/tasks/placement.ts";
+import { fits, isOpen, type PlacementNode, suits } from "../../swarm/tasks/placement.ts";
 import { isBeltError } from "../../util/errors.ts";
 import { hasLeft, type Repair, type Situation, type Watched } from "./decide.ts";
 import { isSeenWithData, plainContainersOn } from "./note-data.ts";
@@ -96,7 +96,7 @@ export function decideScaling(
   const blockerOf = (node: SwarmNode): string | undefined => {
     if (isSeenWithData(node)) return "it holds data";
     if (plainContainersOn(node)) return `it runs standalone containers (${plainContainersOn(node)})`;
-    const needy = short.find((one) => !one.isGlobal && one.constraints.every((constraint) => fits(constraint, node)));
+    const needy = short.find((one) => !one.isGlobal && suits(one, node));
     if (needy) return `the service ${needy.name} is short of replicas, and could run there`;
     const others = bins().filter((bin) => bin.node !== node);
     const staying = (placed.get(node.id) ?? [])
@@ -135,7 +135,7 @@ export function decideScaling(
 /** A service with a task that waits for a node, and may run on this one. */
 export function waitingFor(node: SwarmNode, { services, history }: Workload): SwarmService | undefined {
   const waiting = new Set(history.flatMap((one) => (one.nodeId === "" && !one.isEnding ? one.serviceId : [])));
-  return services.find(({ id, constraints }) => waiting.has(id) && constraints.every((one) => fits(one, node)));
+  return services.find((service) => waiting.has(service.id) && suits(service, node));
 }
 
 /** The timer of an extra that may be removed. */
@@ -158,10 +158,7 @@ function reservedShare({ resources }: SwarmNode, tasks: Bin["tasks"], all: reado
 
 /** Puts one task of a service on the first node with room for it, and tells whether there is one. */
 function place(service: SwarmService, bins: readonly Bin[], services: readonly SwarmService[]): boolean {
-  const bin = bins.find(
-    ({ node, tasks }) =>
-      service.constraints.every((one) => fits(one, node)) && roomOn(node, service, { services, tasks }) > 0,
-  );
+  const bin = bins.find(({ node, tasks }) => suits(service, node) && roomOn(node, service, { services, tasks }) > 0);
   bin?.tasks.push({ nodeId: bin.node.id, serviceId: service.id });
   return bin !== undefined;
 }

@@ -4,7 +4,7 @@ import { isBeltError } from "../../util/errors.ts";
 import type { NodeId } from "../../util/names.ts";
 import type { EngineNodes, NodeUpdate, SwarmNode } from "../engine.ts";
 import type { EngineCalls } from "./calls.ts";
-import { labels, resources, text, tlsInfo } from "./values.ts";
+import { labels, platform, resources, text, tlsInfo } from "./values.ts";
 
 /** Adds the name of a node's machine, which no engine knows. */
 export type NameNode = (node: SwarmNode) => SwarmNode;
@@ -75,6 +75,7 @@ const nodeSchema = z
     Description: z
       .object({
         Hostname: text,
+        Platform: platform.nullish(),
         Engine: z.object({ EngineVersion: text }).nullish(),
         Resources: resources.nullish(),
         TLSInfo: tlsInfo,
@@ -101,6 +102,7 @@ const nodeSchema = z
       message: raw.Status.Message,
       address: raw.Status.Addr,
       engineVersion: raw.Description?.Engine?.EngineVersion ?? "",
+      ...(raw.Description?.Platform?.architecture && { platform: raw.Description.Platform }),
       ...(raw.Description?.Resources ? { resources: raw.Description.Resources } : {}),
       ...(raw.Description?.TLSInfo?.CertIssuerPublicKey && { issuer: raw.Description.TLSInfo.CertIssuerPublicKey }),
       manager: raw.ManagerStatus ?? undefined,

@@ -6,7 +6,7 @@ import { dataLabel, disposableLabel, moveLabel } from "../tasks/moving.ts";
 import { homesIn, isOwnersUpdate, noteIn } from "../tasks/temporary-spec.ts";
 import type { EngineCalls } from "./calls.ts";
 import { goalOf } from "./goal.ts";
-import { labels, nanosecondsPerMillisecond, resources, text } from "./values.ts";
+import { labels, nanosecondsPerMillisecond, platform, resources, text } from "./values.ts";
 
 /** The swarm's services, from a manager. */
 export function servicesOf(calls: EngineCalls): EngineServices {
@@ -27,6 +27,7 @@ export function servicesOf(calls: EngineCalls): EngineServices {
 
 const placementSchema = z.object({
   Constraints: z.array(z.string()).nullish(),
+  Platforms: z.array(platform).nullish(),
   MaxReplicas: z.number().nullish(),
   Preferences: z.array(z.object({ Spread: z.object({ SpreadDescriptor: text }).nullish() })).nullish(),
 });
@@ -91,6 +92,7 @@ const serviceSchema = z
       running: ServiceStatus?.RunningTasks ?? 0,
       desired: ServiceStatus?.DesiredTasks ?? 0,
       constraints: TaskTemplate?.Placement?.Constraints ?? [],
+      ...(TaskTemplate?.Placement?.Platforms && { platforms: TaskTemplate.Placement.Platforms }),
       maxPerNode: TaskTemplate?.Placement?.MaxReplicas ?? 0,
       spreadOver: (TaskTemplate?.Placement?.Preferences ?? []).flatMap(
         ({ Spread }) => /^node\.labels\.(.+)$/.exec(Spread?.SpreadDescriptor ?? "")?.[1] ?? [],

@@ -38,3 +38,8 @@ export const tlsInfo = z
 export function isEncrypted(options: unknown): boolean {
   return /^(|1|t|true)$/i.test(String(Object(options).encrypted ?? "no"));
 }
+
+/** The platform of a node, or one that a service allows. */
+export const platform = z
+  .object({ OS: text, Architecture: text })
+  .transform(({ OS, Architecture }) => ({ os: OS, architecture: Architecture }));

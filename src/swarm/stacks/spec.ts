@@ -1,7 +1,8 @@
 import type { RawObject } from "../engine.ts";
 import { isPushedReference, noRegistry, parseImageName, pushedPath } from "../image-reference.ts";
 import { constraintsOf } from "../tasks/data-spec.ts";
-import { fits, type PlacementNode } from "../tasks/placement.ts";
+import { type PlacementNode, suits } from "../tasks/placement.ts";
+import { platformsIn } from "../tasks/platforms.ts";
 import { isObject, objectAt, present } from "../tasks/previous-spec.ts";
 
 /** Docker's labels: the stack of an object, and a service's image as its file names it. */
@@ -92,9 +93,9 @@ export function optionalReason(spec: RawObject): string | undefined {
 
 export { constraintsOf };
 
-/** Whether a node meets a service's constraints. */
+/** Whether a node meets a service's constraints, and has a platform of its image. */
 export function fitsOn(spec: RawObject, node: PlacementNode): boolean {
-  return constraintsOf(spec).every((one) => fits(one, node));
+  return suits({ constraints: constraintsOf(spec), platforms: platformsIn(spec) }, node);
 }
 
 /** A copy in which each network, secret and config has the name and the id that `to` gives. The engine takes networks by name. */

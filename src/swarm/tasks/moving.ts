@@ -3,7 +3,8 @@ import { visibleLine } from "../../util/text/visible.ts";
 import type { Mount, Resources, SwarmService, SwarmTask } from "../engine.ts";
 import { awaitedMachines, machineNameOf } from "../machine-name.ts";
 import { tasksOnNode } from "./on-node.ts";
-import { fits, isOpen, type PlacementNode } from "./placement.ts";
+import { isOpen, type Placement, type PlacementNode, suits } from "./placement.ts";
+import { hasPlatform } from "./platforms.ts";
 
 /** The label of a service, a container or a volume whose data may be lost: `disposable`. The default is `keep`. */
 export const dataLabel = "belt.data";
@@ -73,7 +74,7 @@ export interface Moving {
   readonly names: readonly string[];
   /** The names of their machines. */
   readonly machines: readonly string[];
-  /** The remaining nodes that meet its constraints. Resource limits of nodes are not considered. */
+  /** The remaining nodes that suit it. Resource limits of nodes are not considered. */
   readonly fitting: readonly PlacementNode[];
   /** Why its new tasks cannot start before the old ones stop, as the end of a sentence; `undefined` if they can. */
   readonly hindrance: string | undefined;
@@ -91,12 +92,12 @@ export function movingIn(work: SwarmWork): (leaving: ReadonlySet<string>) => rea
   const byService = Map.groupBy(placed, ({ serviceId }) => serviceId);
   const roomFor = roomFinder(work.services, (id) => tasksOnNode(placed, id));
   const open = work.nodes.filter(isOpen);
-  const placesOf = byConstraints((all) => open.filter((node) => all.every((one) => fits(one, node))));
+  const placesOf = byPlacement((asked) => open.filter((node) => suits(asked, node)));
   return (leaving) => {
     const [first = ""] = leaving;
     const there = leaving.size === 1 ? tasksOnNode(placed, first) : placed.filter(({ nodeId }) => leaving.has(nodeId));
     const ofService = Map.groupBy(there, ({ serviceId }) => serviceId);
-    const fittingOf = byConstraints((all) => placesOf(all).filter(({ id }) => !leaving.has(id)));
+    const fittingOf = byPlacement((asked) => placesOf(asked).filter(({ id }) => !leaving.has(id)));
     return work.services.flatMap((service) => {
       const moving = ofService.get(service.id);
       if (!moving) return [];
@@ -104,20 +105,20 @@ export function movingIn(work: SwarmWork): (leaving: ReadonlySet<string>) => rea
       const nodes = moving.map(({ nodeId }) => byId.get(nodeId) ?? { hostname: String(nodeId) });
       const names = [...new Set(nodes.map(({ hostname }) => hostname))];
       const machines = [...new Set(nodes.map(machineNameOf))];
-      const one = { service, running, moving, names, machines, fitting: fittingOf(service.constraints) };
-      return [{ ...one, hindrance: hindranceOf(one, roomFor) }];
+      const one = { service, running, moving, names, machines, fitting: fittingOf(service) };
+      return [{ ...one, hindrance: hindranceOf(one, open, roomFor) }];
     });
   };
 }
 
-type Places = (constraints: readonly string[]) => readonly PlacementNode[];
+type Places = (placement: Placement) => readonly PlacementNode[];
 
-/** Searches the nodes once for each set of constraints: many services have the same. */
-function byConstraints(search: Places): Places {
+/** Searches the nodes once for each placement: many services have the same. */
+function byPlacement(search: Places): Places {
   const known = new Map<string, readonly PlacementNode[]>();
-  return (constraints) => {
-    const key = constraints.join("\n");
-    const nodes = known.get(key) ?? search(constraints);
+  return (placement) => {
+    const key = JSON.stringify([placement.constraints, placement.platforms]);
+    const nodes = known.get(key) ?? search(placement);
     known.set(key, nodes);
     return nodes;
   };
@@ -125,13 +126,17 @@ function byConstraints(search: Places): Places {
 
 function hindranceOf(
   { service, moving, fitting }: Omit<Moving, "hindrance">,
+  open: readonly PlacementNode[],
   roomFor: (node: PlacementNode, service: SwarmService) => number,
 ): string | undefined {
   const { constraints, hostPorts, maxPerNode } = service;
   const volumes = [...new Set(moving.flatMap(({ localVolumes }) => localVolumes))];
   if (!service.isReplicated) return service.isGlobal ? "it is a global service" : jobReason;
-  if (fitting.length === 0)
-    return constraints.length > 0 ? `no other node satisfies ${constraints.join(", ")}` : "no other node accepts tasks";
+  if (fitting.length === 0) {
+    const wanted = constraints.length > 0 ? `satisfies ${constraints.join(", ")}` : "accepts tasks";
+    const isForeign = open.some((node) => !hasPlatform(node, service.platforms));
+    return `no other node ${wanted}${isForeign ? " and has a platform of its image" : ""}`;
+  }
   if (volumes.length > 0 && service.dataLabel !== "disposable") return `it keeps data there: ${volumes.join(", ")}`;
   if (service.waitsFor) return `it keeps data on ${awaitedMachines(service).join(", ")}`;
   if (whyNeverTwice(service)) return whyNeverTwice(service);

@@ -1,9 +1,9 @@
 import { z } from "zod";
 import type { Requests } from "../api/calls.ts";
 import { text } from "../api/values.ts";
-import type { RawObject } from "../engine.ts";
+import type { RawObject, SwarmNode } from "../engine.ts";
 import { type Platform, platformsText } from "../image-reference.ts";
-import { listAt } from "../stacks/spec.ts";
+import { isObject, objectAt } from "./previous-spec.ts";
 
 /** Nodes report their processors as `uname -m` does. */
 const goNames: Readonly<Record<string, string>> = {
@@ -18,25 +18,33 @@ function platformOf(os: string, architecture: string): Platform {
   return { os, architecture: goNames[architecture] ?? architecture };
 }
 
-const nodeSchema = z.object({
-  ID: z.string(),
-  Description: z.object({ Platform: z.object({ OS: text, Architecture: text }).nullish() }).nullish(),
-});
+/** A node's platform as images name it; `undefined` until the node has reported. */
+export function nodePlatform({ platform }: Pick<SwarmNode, "platform"> = {}): Platform | undefined {
+  return platform && platformOf(platform.os, platform.architecture);
+}
 
-/** By node id, without the nodes that have not reported yet. */
-export async function nodePlatforms(calls: Requests, signal: AbortSignal): Promise<ReadonlyMap<string, Platform>> {
-  const nodes = await calls.list("/nodes", nodeSchema, signal);
-  return new Map(
-    nodes.flatMap(({ ID, Description }) => {
-      const { OS = "", Architecture } = Description?.Platform ?? {};
-      return Architecture ? [[ID, platformOf(OS, Architecture)] as const] : [];
-    }),
+/** The platforms of some nodes, without repeats. */
+export function nodePlatforms(nodes: readonly Pick<SwarmNode, "platform">[]): readonly Platform[] {
+  const all = nodes.flatMap((node) => nodePlatform(node) ?? []);
+  return [...new Map(all.map((one) => [platformsText([one]), one])).values()];
+}
+
+/** Whether the scheduler's filter of platforms passes a node. One that has not reported is assumed to pass. */
+export function hasPlatform(node: Pick<SwarmNode, "platform">, allowed: readonly Platform[] = []): boolean {
+  const own = allowed.length > 0 && nodePlatform(node);
+  return (
+    !own ||
+    allowed.some(
+      ({ os, architecture }) =>
+        ["", own.os].includes(os) && ["", own.architecture].includes(goNames[architecture] ?? architecture),
+    )
   );
 }
 
-/** The platforms that the scheduler allows a service, as its image's registry has listed them; none if it allows all. */
+/** The platforms that the scheduler allows a service, as its image's registry or a push has listed them; none if it allows all. */
 export function platformsIn(spec: RawObject): readonly Platform[] {
-  return listAt(spec, "TaskTemplate", "Placement", "Platforms")
+  const { Platforms } = objectAt(objectAt(spec, "TaskTemplate"), "Placement");
+  return (Array.isArray(Platforms) ? Platforms.filter(isObject) : [])
     .map(({ OS, Architecture }) => platformOf(String(OS ?? ""), String(Architecture ?? "")))
     .filter(({ os }) => os !== "unknown"); // an attestation
 }

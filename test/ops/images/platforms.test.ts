@@ -23,10 +23,6 @@ async function open(local: Omit<LocalStore, "name">, processors = ["amd64"]) {
   const laptop = localStore({ ...local, name });
   stack.use(await laptop.listen(socket));
   const loaded: Record<string, string> = {};
-  const nodes = processors.map((Arch) => ({
-    ID: Arch,
-    Description: { Platform: { OS: "linux", Architecture: Arch === "amd64" ? "x86_64" : "aarch64" } },
-  }));
   const sessions = processors.map((Arch) => {
     const daemon = new FakeDaemon();
     daemon.handler = ({ path: full, text }) => {
@@ -36,7 +32,6 @@ async function open(local: Omit<LocalStore, "name">, processors = ["amd64"]) {
       const body = {
         "/version": { Version: "29", ApiVersion: "1.45", Os: "linux", Arch },
         "/info": { Swarm: { LocalNodeState: "active" } },
-        "/nodes": nodes,
         "/images/json": [],
         "/images/load": {},
         [`/distribution/${name}@${indexDigest}/json`]: local.isPulled && {
@@ -64,8 +59,17 @@ async function open(local: Omit<LocalStore, "name">, processors = ["amd64"]) {
     spec: { engine: {} },
     sessions: { open: async (machine) => sessions.find((one) => one.machine === machine) },
   };
-  const views = sessions.map(({ machine }) => ({ name: machine.name, machine }));
-  const machines = views.map((view) => ({ ...view, node: { id: view.name, status: "ready", availability: "active" } }));
+  const machines = sessions.map(({ machine }) => {
+    const platform = { os: "linux", architecture: machine.name === "amd64" ? "x86_64" : "aarch64" };
+    const node = {
+      hostname: machine.name,
+      status: "ready",
+      availability: "active",
+      labels: { "belt.pushed": "web" },
+      platform,
+    };
+    return { name: machine.name, machine, node };
+  });
   const spec = { Name: "shop_web", TaskTemplate: { ContainerSpec: { Image: name } } };
   const sources = {
     stack: { push: true },
@@ -76,11 +80,10 @@ async function open(local: Omit<LocalStore, "name">, processors = ["amd64"]) {
   return {
     laptop,
     loaded,
-    push: () =>
-      pushImages(context, { images: [name], observed: { machines: views, leader: {} }, to: processors }, signal),
+    push: () => pushImages(context, { images: [name], observed: { machines, leader: {} }, to: processors }, signal),
     plan: async () => {
       const { services, pushes } = await desiredStack(context, sources, signal);
-      return { image: imageOf(services[0]), pushes };
+      return { image: imageOf(services[0]), pushes, placement: services[0].TaskTemplate.Placement };
     },
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };
@@ -100,13 +103,16 @@ describe.each(["1.45", "1.48", "1.49", "1.53"])("the containerd store with API %
     expect(rig.loaded).toEqual({ amd64: layerFor("amd64") });
   });
 
-  it("serves nodes of two platforms by belt push, which --push advises", async () => {
+  it("keeps a service on the nodes that its image is built for", async () => {
+    await using rig = await open({ ...store, present: ["arm64"] }, both);
+    expect(await rig.plan()).toMatchObject({ pushes: [name], placement: { Platforms: [{ Architecture: "aarch64" }] } });
+  });
+
+  it("serves nodes of two platforms under one reference", async () => {
     await using rig = await open({ ...store, present: both }, both);
-    await expect(rig.plan()).rejects.toMatchObject({
-      code: "engine.unfit",
-      hint: expect.stringContaining(`belt push ${name}`),
-    });
-    await rig.push();
+    const { image, placement } = await rig.plan();
+    expect(placement).toBeUndefined();
+    expect(await rig.push()).toMatchObject(both.map(() => ({ error: undefined, images: [{ reference: image }] })));
     expect(rig.loaded).toEqual({ amd64: layerFor("amd64"), arm64: layerFor("arm64") });
   });
 

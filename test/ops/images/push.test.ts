@@ -134,7 +134,7 @@ describe("the local engine", () => {
     await using _ = await daemon.listen(path.join(folder.path, "own.sock"));
     const deps = testDependencies(folder.path, envFor("own.sock"));
     const found = await findPushable({ deps }, { images: ["web:1", "db", "Bad name", "web:1"], platforms: [] }, signal);
-    expect([...found]).toMatchObject([["web:1", { references: [expect.stringMatching(/^localhost:1\/web:\w{16}$/)] }]]);
+    expect([...found]).toMatchObject([["web:1", { reference: expect.stringMatching(/^localhost:1\/web:\w{16}$/) }]]);
     expect(daemon.requests).toHaveLength(2);
 
     await expect(pushTo(vi.fn(), { images: ["web.tar"] }, envFor("own.sock")).done).rejects.toMatchObject({

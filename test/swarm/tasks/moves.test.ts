@@ -4,7 +4,8 @@ import { movesOf } from "../../../src/swarm/tasks/moves.ts";
 import { isHalfway } from "../../../src/swarm/tasks/moving.ts";
 import { aNode, aService, aTask } from "../../support/world.ts";
 
-const nodes = [aNode("node1", { labels: { disk: "ssd" } }), aNode("node2"), aNode("node3")];
+const [arm, amd] = ["aarch64", "x86_64"].map((architecture) => ({ platform: { os: "linux", architecture } }));
+const nodes = [aNode("node1", { labels: { disk: "ssd" }, ...arm }), aNode("node2", amd), aNode("node3", amd)];
 
 /** What happens to a service with tasks on these nodes when node1 is evacuated. */
 function told(change: Partial<SwarmService>, on: readonly string[], task: Partial<SwarmTask> = {}): readonly string[] {
@@ -29,6 +30,18 @@ describe("when node1 is evacuated, a service", () => {
       { constraints: ["node.labels.disk==ssd"] },
       ["node1"],
       ["1/1 ends: no other node satisfies node.labels.disk==ssd"],
+    ],
+    [
+      "whose image runs only there",
+      { platforms: [{ os: "linux", architecture: "arm64" }] },
+      ["node1"],
+      ["1/1 ends: no other node accepts tasks and has a platform of its image"],
+    ],
+    [
+      "that asks for its processor",
+      { constraints: ["node.platform.arch==aarch64"] },
+      ["node1"],
+      ["1/1 ends: no other node satisfies node.platform.arch==aarch64"],
     ],
     ["with room under its maximum", { maxPerNode: 1 }, ["node1", "node2"], ["1/2 starts-first"]],
     [

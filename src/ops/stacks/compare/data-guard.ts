@@ -8,6 +8,7 @@ import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { fitsOn, labelOf, modeOf, stackLabel } from "../../../swarm/stacks/spec.ts";
 import { dataLabel } from "../../../swarm/tasks/moving.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
+import { hasPlatform, platformsIn } from "../../../swarm/tasks/platforms.ts";
 import { type Finding, finding, problem, warning } from "../../../util/finding.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
 import { replacesTasks } from "../differences.ts";
@@ -115,7 +116,8 @@ async function movedAway(guarded: Guarded, subject: Subject): Promise<readonly F
   const mounts = holder === undefined ? own : heldBy(holder);
   const startsAnew = isRetried || replacesTasks(changed) || (runsOn.length === 0 && isPlacedAnew);
   if (modeOf(spec) !== "Replicated" || mounts.length === 0 || !(startsAnew || isPlacedAnew)) return [];
-  if (mayRunOn.length === 0 && runsOn.length === 0) return [];
+  // An image that runs nowhere moves nothing, and has its own finding.
+  if (mayRunOn.length === 0 && !runsOn.some((node) => hasPlatform(node, platformsIn(spec)))) return [];
   const homes = await (holder === undefined ? nodesListing(disks, mayRunOn, mounts) : homesOf(guarded, holder, mounts));
   const mayMove = startsAnew && mayRunOn.some((node) => isOpen(node) && !homes.includes(node));
   // Without tasks, a copy on a node that no longer fits may be an old one.
@@ -139,12 +141,13 @@ async function movedAway(guarded: Guarded, subject: Subject): Promise<readonly F
 /** A service must leave the node with its data. That passes if each node that it may go to has a copy with the same last write. */
 async function sentAway(
   disks: Disks,
-  { name, mayRunOn }: Subject,
+  { name, spec, mayRunOn }: Subject,
   { home, text, mounts }: { readonly home: SwarmNode; readonly text: string; readonly mounts: readonly SpecMount[] },
 ): Promise<Finding> {
   const { copies } = await locate(disks, [home, ...mayRunOn], mounts);
   const { own = [], others = [] } = Object.groupBy(copies, ({ node }) => (node === home ? "own" : "others"));
-  const message = `the constraints of ${name} move it away from ${own.length > 0 && others.length > 0 ? `${describeCopies(own)}, to ${describeCopies(others)}` : text}`;
+  const cause = hasPlatform(home, platformsIn(spec)) ? "constraints" : "platforms of the image";
+  const message = `the ${cause} of ${name} move it away from ${own.length > 0 && others.length > 0 ? `${describeCopies(own)}, to ${describeCopies(others)}` : text}`;
   const isCopied = (original: Copy): boolean =>
     mayRunOn.every((node) => others.some((one) => one.node === node && isCurrentCopy(one, original)));
   if (own.length > 0 && others.length > 0 && own.every(isCopied))

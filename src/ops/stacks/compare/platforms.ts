@@ -1,11 +1,11 @@
 import type { LiveCluster } from "../../../core/context.ts";
 import { askNode } from "../../../core/health/obstacles.ts";
 import type { OpenSwarm } from "../../../core/observe/open-swarm.ts";
-import { platformsText, runningOn } from "../../../swarm/image-reference.ts";
+import { isPushedReference, platformsText, runningOn } from "../../../swarm/image-reference.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
-import { constraintsOf, imageOf } from "../../../swarm/stacks/spec.ts";
-import { isOpen } from "../../../swarm/tasks/placement.ts";
-import { imagePlatform, nodePlatforms, platformsIn, rebuildFor } from "../../../swarm/tasks/platforms.ts";
+import { constraintsOf, imageOf, modeOf, pushedNameOf, replicasOf } from "../../../swarm/stacks/spec.ts";
+import { isOpen, suits } from "../../../swarm/tasks/placement.ts";
+import { imagePlatform, nodePlatform, nodePlatforms, platformsIn, rebuildFor } from "../../../swarm/tasks/platforms.ts";
 import { forAll } from "../../../util/async/concurrency.ts";
 import { type Finding, finding } from "../../../util/finding.ts";
 import { isExpected } from "../fit.ts";
@@ -23,22 +23,22 @@ export async function foreignImages(
   }: { readonly plan: StackPlan; readonly managers: OpenSwarm; readonly subjects: readonly Subject[] },
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
-  const { observed, calls } = managers;
+  const { observed } = managers;
   const due = subjects.filter(
     ({ name, spec, before = {}, isPlacedAnew }) =>
       (isPlacedAnew || imageOf(before) !== imageOf(spec)) &&
       (platformsIn(spec).length > 0 || plan.desired.unpinned?.has(name)),
   );
-  if (due.length === 0) return [];
-  const platforms = await nodePlatforms(calls, signal);
-  const found = await forAll(due, async ({ name, spec, mayRunOn }) => {
-    const [image, listed] = [imageOf(spec), platformsIn(spec)];
-    const groups = [...Map.groupBy(mayRunOn, ({ id }) => platforms.get(id)?.architecture).values()];
+  const found = await forAll(due, async ({ name, spec }) => {
+    if (replicasOf(spec) === 0) return [];
+    const [image, listed, constraints] = [imageOf(spec), platformsIn(spec), constraintsOf(spec)];
+    const eligible = observed.nodes.filter((node) => node.availability !== "drain" && suits({ constraints }, node));
+    const groups = [...Map.groupBy(eligible, ({ platform }) => platform?.architecture).values()];
     const answers = await forAll(groups, async (nodes) => {
       // Without a registry's word, one node's copy stands for those of its platform.
       const node = nodes.find((one) => machineNameOf(one) === managers.name) ?? nodes.find(isOpen);
-      const own = node && platforms.get(node.id);
-      if (!own) return [];
+      const own = nodePlatform(node);
+      if (!node || !own) return [];
       const offered =
         listed.length > 0
           ? listed
@@ -51,21 +51,19 @@ export async function foreignImages(
       return offered && !runningOn(own, offered) ? [{ own, offered, nodes: offered === listed ? nodes : [node] }] : [];
     });
     const unfit = answers.flat();
-    // The scheduler keeps tasks off the other platforms, but only if it has the list.
-    if (unfit.length === 0 || (listed.length > 0 && unfit.length < groups.length)) return [];
+    const isPartial = unfit.length < groups.length;
+    // With the list, the scheduler keeps replicas off the other platforms. A global service's task stays pending there.
+    if (unfit.length === 0 || (listed.length > 0 && isPartial && !modeOf(spec).startsWith("Global"))) return [];
     const where = unfit.map(({ own, nodes }) => `${platformsText([own])} on ${nodeNames(nodes)}`).join(" and ");
-    const message = `${name} needs an image for ${where}, but ${image.replace(/@.*/, "")} is for ${platformsText(unfit.flatMap(({ offered }) => offered))}${listed.length > 0 ? "" : ", and runs there only with emulation"}`;
+    const message = `${name} needs an image for ${where}, but ${pushedNameOf(spec) ?? image.replace(/@.*/, "")} is for ${platformsText(unfit.flatMap(({ offered }) => offered))}${listed.length > 0 ? "" : ", and runs there only with emulation"}`;
     const isCertain =
-      listed.length > 0 && !isExpected({ cluster: context.spec, nodes: observed.nodes }, constraintsOf(spec));
-    return [
-      finding(
-        isCertain ? "problem" : "warning",
-        "placement.platform",
-        name,
-        message,
-        rebuildFor(unfit.map(({ own }) => own)),
-      ),
-    ];
+      listed.length > 0 &&
+      (isPartial
+        ? isPushedReference(image)
+        : !isExpected({ cluster: context.spec, nodes: observed.nodes }, constraints));
+    const away = unfit.map(({ nodes }) => `node.platform.arch!=${nodes[0]?.platform?.architecture}`).join(" and ");
+    const fix = `${rebuildFor(nodePlatforms(eligible))}${isPartial ? ` To keep the service off those nodes, add the constraint ${away}.` : ""}`;
+    return [finding(isCertain ? "problem" : "warning", "placement.platform", name, message, fix)];
   });
   return found.flat();
 }
