@@ -1,4 +1,5 @@
 /** Stops the services of volumes, and starts them where the volumes are. */
+
 import { emit, type LiveCluster } from "../../core/context.ts";
 import { readEvidence } from "../../core/observe/judge-services.ts";
 import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
@@ -9,6 +10,7 @@ import { haltedSpec, haltOf, namesNode, pinnedSpec, resumedSpec } from "../../sw
 import { type Judged, judgeAll } from "../../swarm/tasks/judge.ts";
 import { isOwnerUpdating, roomOn } from "../../swarm/tasks/moving.ts";
 import { fits } from "../../swarm/tasks/placement.ts";
+import { hasPlatform, nodePlatform } from "../../swarm/tasks/platforms.ts";
 import { isSameSpec } from "../../swarm/tasks/previous-spec.ts";
 import { keepingPrevious, releasedSpec } from "../../swarm/tasks/temporary-spec.ts";
 import { poll, waitFor } from "../../util/async/wait.ts";
@@ -54,6 +56,8 @@ export function whyMisfit(
   for (const { name, service } of coming) {
     const unmet = service.constraints.find((one) => !namesNode(one) && !fits(one, node));
     if (unmet) return `${machineNameOf(node)} does not meet the constraint ${unmet} of ${name}`;
+    if (!hasPlatform(node, service.platforms))
+      return `${machineNameOf(node)} is ${nodePlatform(node)?.architecture}, and the image of ${name} is not built for that`;
     if (roomOn(node, service, { services, tasks }) < service.goal.replicas)
       return `${machineNameOf(node)} lacks the free ports, CPU or memory that ${name} asks for`;
     tasks.push(...Array.from({ length: service.goal.replicas }, () => ({ nodeId: node.id, serviceId: service.id })));

@@ -1,9 +1,11 @@
 /** Writes one snapshot, which counts as a backup only once it is marked as whole. */
+
 import { type ClusterContext, emit } from "../../../core/context.ts";
 import { field } from "../../../core/hosts/steps/script.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { quoteArgument, quoteCommand } from "../../../util/process/shell.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
+import { architectureOf } from "../architecture.ts";
 import { runJob } from "../job.ts";
 import type { VolumeHost } from "../volume-host.ts";
 import { headBytes, lacksRows } from "./dump-content.ts";
@@ -40,6 +42,7 @@ export async function writeDraft(
     cluster: context.spec.name,
     node: host.name,
     machineId: host.session.machine.id,
+    architecture: await architectureOf(host, signal),
   };
   const backup = `restic backup ${readsAll && !first ? "--force" : ""} ${draftFlags(draft)}`;
   // A restore in place leaves these in a folder.

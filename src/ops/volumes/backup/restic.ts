@@ -25,6 +25,8 @@ export interface VolumeBackup {
   readonly cluster: string;
   readonly node: string;
   readonly machineId: string;
+  /** That machine's processor, such as `arm64`. Older backups lack it. */
+  readonly architecture?: string | undefined;
   /** When its command began, in ISO 8601: the same for all volumes that were backed up together. */
   readonly at: string;
   /** `idle`: nothing ran with the volume; `stop`: its services were stopped; `dump`: the output of a command; `live`: files in use. */
@@ -66,6 +68,7 @@ const tagsSchema = z.object({
   volume: escaped.pipe(z.string().regex(/^\w[\w.-]*(?::dump|:\/\P{Cc}*)?$/u)),
   cluster: z.string(),
   machineId: z.string(),
+  architecture: z.string().optional(),
   at: z.iso.datetime(),
   method: z.enum(methods),
   bytes: z.coerce.number(),

@@ -1,4 +1,5 @@
 /** Decides which backup goes where, and which services that stops. Changes nothing. */
+
 import { posix } from "node:path";
 import { type ClusterContext, emit } from "../../../core/context.ts";
 import { backupLabels, dataOf, hasOwnFiles, isBackupOf } from "../../../core/data/backup-names.ts";
@@ -11,6 +12,7 @@ import { belt, findingLine } from "../../../util/finding.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
 import { lostByStopping } from "../anonymous.ts";
+import { architectureOf, warnOfArchitecture } from "../architecture.ts";
 import { whyMisfit, whyUnstoppable } from "../services.ts";
 import { hostOf, type Mounter, mountsAmong, refuseMoving, type Survey, servicesOn } from "../survey.ts";
 import { serviceIdOf, type VolumeHost } from "../volume-host.ts";
@@ -144,7 +146,11 @@ export async function planDeliveries(
         },
       );
   if (deliveries.length === 0) throwFirst(context, refused);
-  for (const { name, loader, backup } of deliveries.flatMap(({ items }) => items)) {
+  for (const { name, loader, backup, host } of deliveries.flatMap(({ items }) => items)) {
+    const origin = seen.hosts.find(({ session }) => session.machine.id === backup.machineId);
+    const writtenOn = backup.architecture ?? (origin && (await architectureOf(origin, signal)));
+    if (backup.method !== "dump")
+      await warnOfArchitecture(context, { volumes: [backup.volume], writtenOn, to: host }, signal);
     if (loader && isLoneDump({ volume: name }))
       note(`${loader.name} loads ${name} while its clients can reach it. Stop them first, or their writes may be lost`);
     if (loader && backup.service && backup.service !== loader.name)

@@ -11,6 +11,7 @@ import { isSameSpec } from "../../../swarm/tasks/previous-spec.ts";
 import { forAll } from "../../../util/async/concurrency.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { dataAtRisk, type Leaving } from "../../drain/data-guard.ts";
+import { architectureOf, warnOfArchitecture } from "../architecture.ts";
 import type { Move } from "../record.ts";
 import { usualStartMs } from "../services.ts";
 import { hostOf, type Survey, servicesOn, survey } from "../survey.ts";
@@ -163,9 +164,9 @@ async function loadsOn(
   return { loads: loads.toSorted((a, b) => b.size.bytes - a.size.bytes), spares };
 }
 
-/** Finds a node for each load: the one that its services name, or else one of the same group, with the most room. */
+/** Finds a node for each load: the one that its services name, or else one of the same architecture and group, with the most room. */
 async function assign(
-  { spec }: LiveCluster,
+  context: LiveCluster,
   seen: Survey,
   { loads, clearing }: { readonly loads: readonly Load[]; readonly clearing: Clearing },
   signal: AbortSignal,
@@ -173,7 +174,7 @@ async function assign(
   const assigned = new Map<Load, VolumeHost>();
   if (loads.length === 0) return assigned;
   // A machine that is not in the file is the next to go.
-  const staying = new Set(spec.machines.map(({ name }) => name)).difference(
+  const staying = new Set(context.spec.machines.map(({ name }) => name)).difference(
     new Set(clearing.targets.map(({ name }) => name)),
   );
   const open = seen.hosts.filter(({ name, node }) => staying.has(name) && node && isOpen(node));
@@ -183,7 +184,8 @@ async function assign(
     comingTo(host).reduce((left, { size }) => left - size.bytes, free.get(host) ?? 0);
   for (const load of loads) {
     const rank = ({ node, session }: VolumeHost): number =>
-      2 * Number(load.services.every((one) => node && fitsOn(unpinnedSpec(one.spec), node))) +
+      4 * Number(load.services.every((one) => node && fitsOn(unpinnedSpec(one.spec), node))) +
+      2 * Number(node?.platform?.architecture === load.from.node?.platform?.architecture) +
       Number(session.machine.group === load.from.session.machine.group);
     const reasons: string[] = [];
     for (const to of open.toSorted((a, b) => rank(b) - rank(a) || roomOn(b) - roomOn(a))) {
@@ -203,5 +205,7 @@ async function assign(
         },
       );
   }
+  for (const [{ volumes, from }, to] of assigned)
+    await warnOfArchitecture(context, { volumes, writtenOn: await architectureOf(from, signal), to }, signal);
   return assigned;
 }

@@ -6,6 +6,7 @@ import type { Outcome } from "../../../state/result.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { refusal } from "../../../util/finding.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
+import { architectureOf, warnOfArchitecture } from "../architecture.ts";
 import { type Move, moveCommand } from "../record.ts";
 import { usualStartMs } from "../services.ts";
 import { hostOf, noSuchVolume, refuseMoving, type Survey, survey } from "../survey.ts";
@@ -107,6 +108,11 @@ async function decide(
   const load = await loadOf(seen, from, volume, signal);
   const obstacle = await obstacleAt(seen, to, { load }, signal);
   if (obstacle) throw refusal("guard.data", [obstacle], { title: `cannot move ${volume}: ` });
+  await warnOfArchitecture(
+    context,
+    { volumes: load.volumes, writtenOn: await architectureOf(from, signal), to },
+    signal,
+  );
   return { move: moveOf(context, load, to), bytes: load.size.bytes };
 }
 
