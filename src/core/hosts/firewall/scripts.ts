@@ -75,7 +75,7 @@ digest=$(tables_digest) && say loaded "$digest"
 /** Reports everything of ours on the host, and the links with outside traffic. Changes nothing. */
 export const checkScript = `${inspectScript}
 say connection "$SSH_CONNECTION"
-if command -v nft >/dev/null 2>&1; then say nft yes; fi
+if command -v nft >/dev/null 2>&1 && { [ -e /etc/protocols ] || ! command -v apt-get >/dev/null; }; then say nft yes; fi
 [ ! -r ${unitFile} ] || say files "$(cat ${rulesFile} ${linkRulesFile} ${keeperFile} ${unitFile} 2>/dev/null | sum)"
 [ ! -L ${desiredLink} ] || say wanted yes
 [ ! -e ${trialFolder} ] || say trial yes

@@ -102,12 +102,12 @@ export async function installNft(context: StepContext, signal: AbortSignal): Pro
 
 const noApt = 3;
 
-/** Refreshes apt's lists only if the package cannot be installed without that. */
+/** Refreshes apt's lists only if it must. nft reads the names of protocols from netbase, which minimal images lack. */
 export const nftScript = `${aptFunctions}
 command -v apt-get >/dev/null 2>&1 || { rm -f "$log"; exit ${noApt}; }
 repair
-if ! install_packages nftables; then
+if ! install_packages nftables netbase; then
   refresh
-  if ! install_packages nftables; then tail -n 60 "$log"; rm -f "$log"; exit 1; fi
+  if ! install_packages nftables netbase; then tail -n 60 "$log"; rm -f "$log"; exit 1; fi
 fi
 rm -f "$log"`;
