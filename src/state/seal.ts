@@ -10,10 +10,13 @@ const mostWork = 18;
 /**
  * Encrypts a text with a passphrase, in the format of age with its scrypt recipient, armored: the `age` command opens it too.
  * Source: C2SP, age-encryption.org/v1.
+ *
+ * @param work the binary logarithm of scrypt's cost.
  */
-export async function seal(text: string, passphrase: Secret): Promise<string> {
+export async function seal(text: string, passphrase: Secret, work = mostWork): Promise<string> {
   const { armor, Encrypter } = await import("age-encryption");
   const encrypter = new Encrypter();
+  encrypter.setScryptWorkFactor(work);
   encrypter.setPassphrase(passphrase.reveal());
   return armor.encode(await encrypter.encrypt(text));
 }

@@ -34,7 +34,9 @@ export async function exportForWatcher(context: ClusterContext): Promise<Export>
     (set) => !/^(?:engine\.(?:daemon|proxy|registries)|(?:groups\.[^.]+\.)?host)[.=]/.test(set),
   );
   const passphrase = new Secret(randomHex(32));
-  const sealed = await seal(JSON.stringify({ ...bundle, clusterFile, given: given && { ...given, sets } }), passphrase);
+  const text = JSON.stringify({ ...bundle, clusterFile, given: given && { ...given, sets } });
+  // Nobody can guess this passphrase, and the usual cost would take 256 MiB and much time on a small machine.
+  const sealed = await seal(text, passphrase, 10);
   return { sealed, passphrase };
 }
 
