@@ -1,6 +1,6 @@
 import { withoutHostSettings } from "../../../config/edit/machines.ts";
 import type { ClusterContext } from "../../../core/context.ts";
-import { mustRunScript, runScript } from "../../../core/hosts/steps/script.ts";
+import { field, mustRunScript, runScript } from "../../../core/hosts/steps/script.ts";
 import { installedAs, watcherFiles } from "../../../core/hosts/watcher-files.ts";
 import { readRecord, type SharedRecord, updateRecord } from "../../../core/shared/record.ts";
 import type { Connection } from "../../../ssh/connection.ts";
@@ -19,6 +19,8 @@ import { environmentText, unitText } from "./unit.ts";
 
 /** How long a new watcher may take until its first heartbeat, in milliseconds. */
 const firstBeatMs = 90_000;
+/** A watcher that has used this much of a processor in that time, without a crash, is still starting: the wait begins again. */
+const starting = { cpuMs: firstBeatMs / 10, mostWaits: 10 };
 
 /** An export of the cluster, as `belt import` reads it. */
 interface Export {
@@ -117,22 +119,26 @@ export async function awaitHeartbeat(
     what,
     retryIf: (error: unknown) => isBeltError(error) && error.retryable,
   };
-  const isHeard = await poll(context.deps, wait, signal, async (inner) =>
-    Object.values((await readRecord(manager, inner)).watchers).some(({ who }) => who === installedAs(name)),
-  );
-  const installed = ({ reinstall }: SharedRecord) => ({ reinstall: reinstall.filter((one) => one !== name) });
-  if (isHeard) return void (await updateRecord(manager, installed, signal));
+  const isHeard = async (inner: AbortSignal) =>
+    Object.values((await readRecord(manager, inner)).watchers).some(({ who }) => who === installedAs(name));
   const reading = {
     title: "read the watcher's log",
-    text: `journalctl --unit ${unit} --lines 8 --output cat --no-pager`,
+    text: `systemctl show -p NRestarts -p CPUUsageNSec ${unit} | while IFS== read -r key value; do say "$key" "$value"; done
+journalctl --unit ${unit} --lines 8 --output cat --no-pager`,
   };
-  const hide = hidingCredentials(credentialsIn(variables));
-  const lines = hide((await runScript(connection, reading, signal)).output)
-    .split("\n")
-    .map(visibleLine);
-  throw new BeltError("timeout", `${what} within ${firstBeatMs / 1000} s. Its log ends with:\n${lines.join("\n")}`, {
-    hint: `The watcher's credentials are still on ${name}. Fix the cause and install again, or remove the watcher: belt watch uninstall ${name}`,
-  });
+  for (let [waits, usedMs] = [1, 0]; !(await poll(context.deps, wait, signal, isHeard)); waits += 1) {
+    const { fields, output } = await runScript(connection, reading, signal);
+    const cpuMs = Number(field(fields, "CPUUsageNSec")) / 1e6;
+    const isStarting = field(fields, "NRestarts") === "0" && cpuMs - usedMs >= starting.cpuMs;
+    usedMs = cpuMs;
+    if (isStarting && waits < starting.mostWaits) continue;
+    const log = hidingCredentials(credentialsIn(variables))(output).split("\n").map(visibleLine).join("\n");
+    throw new BeltError("timeout", `${what} within ${(waits * firstBeatMs) / 1000} s. Its log ends with:\n${log}`, {
+      hint: `The watcher's credentials are still on ${name}. Fix the cause and install again, or remove the watcher: belt watch uninstall ${name}`,
+    });
+  }
+  const installed = ({ reinstall }: SharedRecord) => ({ reinstall: reinstall.filter((one) => one !== name) });
+  await updateRecord(manager, installed, signal);
 }
 
 /** Removes the heartbeats of the watchers that were installed on these machines. */
