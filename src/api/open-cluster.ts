@@ -281,6 +281,8 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
     trust: { ...knownHosts, authorityPem: () => readTextIfThere(authorityFile(folder)) },
     clock: deps.clock,
     isNew: ({ name, given }) => !given && !journal.state.met.has(name),
+    isIndispensable: ({ name, given }) =>
+      given !== undefined && spec.machines.every((one) => (one.role === "manager") === (one.name === name)),
     asOperator: operatorLogin(deps),
     ssh: spec.ssh,
     nameNode: nodeNames.named,

@@ -34,7 +34,7 @@ export type Reach = (
   target: Target,
   deadlineMs: number,
   signal: AbortSignal,
-  options?: Pick<WaitOptions, "isRunning" | "onAlive">,
+  options?: Pick<WaitOptions, "isIndispensable" | "isRunning" | "onAlive">,
 ) => Promise<Connection>;
 
 /** The real {@link Reach}. */
@@ -89,6 +89,8 @@ interface SessionsOptions {
   readonly clock: Clock;
   /** Whether a machine has yet to answer for the first time, and so may be booting. By default, each may. */
   readonly isNew?: (machine: Machine) => boolean;
+  /** Whether no other machine could answer in its place, so that giving up on it early gains nothing. */
+  readonly isIndispensable?: (machine: Machine) => boolean;
   /** Logs in with the operator's own SSH, on a host without the cluster's key. */
   readonly asOperator: (machine: Machine, way: OwnHost, signal: AbortSignal) => Promise<Connection>;
   /** Which address machines are reached at, and the jump hosts on the way to private ones. */
@@ -344,8 +346,9 @@ export class Sessions implements AsyncDisposable {
       }),
     };
     const isRunning = !this.#setbacks.isBooting(machine);
+    const isIndispensable = onAlive && this.#options.isIndispensable?.(machine);
     const reach = (change?: Partial<Target>) =>
-      this.#options.reach({ ...target, ...change }, deadlineMs, signal, { isRunning, onAlive });
+      this.#options.reach({ ...target, ...change }, deadlineMs, signal, { isIndispensable, isRunning, onAlive });
     let learnedId = pinned.length === 0 ? machine.id : undefined;
     const connection = await attempt(() =>
       reach().catch(async (refusal: unknown) => {

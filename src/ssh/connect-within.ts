@@ -23,9 +23,11 @@ export interface WaitOptions {
   readonly retryAuth?: boolean;
   /** Whether the host is known to run, so that it gets two tries, and more only at long intervals. By default it may be booting. */
   readonly isRunning?: boolean;
+  /** Whether a host that has accepted the connection counts as alive and slow, although it has not greeted yet and may hang. */
+  readonly isIndispensable?: boolean | undefined;
   /** Called once for each step that the machine takes long for, and for each reason why attempts keep failing. */
   readonly onWaiting?: OnWaiting;
-  /** Told how much patience the machine calls for, in milliseconds: at its greeting, and again at the login. */
+  /** Told how much patience the machine calls for, in milliseconds: after each step of the login. */
   readonly onAlive?: ((patienceMs: number) => void) | undefined;
 }
 
@@ -102,6 +104,7 @@ class Progress {
   readonly #reported = new Set<string>();
   #waitingFor: string | undefined;
   #patienceMs = 0;
+  #hasGreeted = false;
 
   constructor(target: Target, wait: WaitOptions) {
     this.#target = target;
@@ -116,27 +119,33 @@ class Progress {
 
   /** Whether the machine has accepted the connection, and has not greeted for long. */
   get isMute(): boolean {
-    return this.#waitingFor === awaitedGreeting && this.#patienceMs === 0;
+    return this.#waitingFor === awaitedGreeting && !this.#hasGreeted;
   }
 
   /** Runs one attempt. Later reports concern an open connection, which has its own deadline. */
   async run(connect: (hear: OnWaiting, greeted: () => void) => Promise<Connection>): Promise<Connection> {
     this.#waitingFor = undefined;
     this.#patienceMs = 0;
+    this.#hasGreeted = false;
     const { clock, onAlive } = this.#wait;
     const from = clock.elapsed();
     const alive = (): void => {
       this.#patienceMs = patienceAfter(clock.elapsed() - from);
       onAlive?.(this.#patienceMs);
     };
+    const greeted = (): void => {
+      this.#hasGreeted = true;
+      alive();
+    };
     let isOpen = false;
     const connection = await connect((waiting) => {
       if (isOpen) return this.#wait.onWaiting?.(waiting);
       this.#waitingFor = waiting.owes;
+      if (this.#wait.isIndispensable && this.isMute) alive();
       if (this.#reported.has(waiting.owes)) return;
       this.#reported.add(waiting.owes);
       this.#wait.onWaiting?.({ ...waiting, until: this.#began + this.limitMs });
-    }, alive);
+    }, greeted);
     alive();
     isOpen = true;
     return connection;

@@ -10,6 +10,7 @@ import ssh2, {
 } from "ssh2";
 import type { Clock } from "../util/async/clock.ts";
 import { withDeadline } from "../util/async/deadline.ts";
+import { patienceAfter } from "../util/async/patience.ts";
 import { BeltError, isBeltError, messageOf } from "../util/errors.ts";
 import type { RunProcess } from "../util/process/processes.ts";
 import { runProcess } from "../util/process/processes.ts";
@@ -53,7 +54,7 @@ export interface ConnectOptions {
 export function createConnect(options: ConnectOptions): Connect {
   const keys = new Map<string, ParsedKey>();
   const { clock, env, tcpMs = 3000, handshakeMs = 15_000, keepaliveMs = 5000 } = options;
-  return async (target, signal, onWaiting = () => {}, onGreeting = undefined) => {
+  return async (target, signal, onWaiting = () => {}, onProgress = undefined) => {
     const parsed = (secret: Secret): ParsedKey => {
       const text = secret.reveal();
       const one = keys.get(text) ?? parsePrivateKey(text, target);
@@ -63,7 +64,7 @@ export function createConnect(options: ConnectOptions): Connect {
     const [key, otherKeys] = [parsed(target.privateKey), target.otherKeys?.map(parsed)];
     const link = await dial(
       target,
-      { clock, key, otherKeys, tcpMs, handshakeMs, keepaliveMs, env, onWaiting, onGreeting, run: runProcess },
+      { clock, key, otherKeys, tcpMs, handshakeMs, keepaliveMs, env, onWaiting, onProgress, run: runProcess },
       signal,
     );
     const connection = connectionOver(link);
@@ -118,14 +119,14 @@ export interface DialSettings {
   readonly otherKeys?: readonly ParsedKey[] | undefined;
   /** How long TCP may take to connect. */
   readonly tcpMs: number;
-  /** How long SSH may then take until it is authenticated. */
+  /** How long SSH may then take until it is authenticated; longer for a machine that makes slow progress. */
   readonly handshakeMs: number;
   /** How often a silent peer is probed. After three unanswered probes the connection is given up. */
   readonly keepaliveMs: number;
   /** Called when a machine takes long. */
   readonly onWaiting: OnWaiting;
-  /** Called when the machine has identified itself as SSH. */
-  readonly onGreeting?: (() => void) | undefined;
+  /** Called when the machine has identified itself as SSH, and after the key exchange. */
+  readonly onProgress?: (() => void) | undefined;
   /** For targets that are reached through the operator's own OpenSSH configuration. */
   readonly run: RunProcess;
   readonly env: OwnEnvironment;
@@ -165,12 +166,19 @@ export async function dial(target: Target, settings: DialSettings, signal: Abort
   const pinned = target.hostKeys.map(parsePublicKey).filter((key) => key !== undefined);
   if (pinned.length === 0 && !target.isUnverified) throw hostKeyUnknown(target);
   const socket = await openWire(target, settings, signal);
-  const { clock, handshakeMs: ms, onWaiting, onGreeting } = settings;
-  using handshake = new Handshake(socket, { target, clock, ms, onWaiting, onGreeting });
+  const { clock, handshakeMs: ms, onWaiting } = settings;
+  const from = clock.elapsed();
+  let tookMs = 0;
+  const onProgress = (): void => {
+    tookMs = clock.elapsed() - from;
+    settings.onProgress?.();
+  };
+  const patienceMs = (): number => patienceAfter(tookMs);
+  using handshake = new Handshake(socket, { target, clock, ms, onWaiting, onProgress });
   try {
     const what = (): string => handshakeLate(target, handshake.owes);
     const hint = `Check the machine's console: belt console ${target.name}`;
-    return await withDeadline({ ms, what, hint, code: "ssh.unreachable" }, clock, signal, () =>
+    return await withDeadline({ ms, patienceMs, what, hint, code: "ssh.unreachable" }, clock, signal, () =>
       authenticated({ target, settings, socket, pinned, handshake }),
     );
   } catch (error) {

@@ -111,11 +111,11 @@ export interface Target {
 
 /**
  * Opens connections; the real implementation is `ssh/connect.ts`. `onWaiting` is called when a machine takes long to complete the
- * login or, later, to start a command; `onGreeting` when it has identified itself as SSH.
+ * login or, later, to start a command; `onProgress` when it has identified itself as SSH, and after the key exchange.
  */
 export type Connect = (
   target: Target,
   signal: AbortSignal,
   onWaiting?: OnWaiting,
-  onGreeting?: () => void,
+  onProgress?: () => void,
 ) => Promise<Connection>;

@@ -22,7 +22,7 @@ interface HandshakeOptions {
   readonly clock: Clock;
   readonly ms: number;
   readonly onWaiting: OnWaiting;
-  readonly onGreeting?: (() => void) | undefined;
+  readonly onProgress?: (() => void) | undefined;
 }
 
 /**
@@ -88,7 +88,7 @@ export class Handshake implements Disposable {
 
   #enter(step: Step): void {
     this.#step = step;
-    if (step === "key exchange") this.#options.onGreeting?.();
+    this.#options.onProgress?.();
     this.#stopWaiting();
     this.#stopWaiting = afterQuiet(this.#options.clock, this.#report);
   }

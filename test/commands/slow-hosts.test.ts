@@ -15,15 +15,15 @@ const file = `version: 1\nname: shop\nprovider: world\nengine: { install: never,
 
 /** How long hosts take to greet, then to log in, and for each command or socket, in milliseconds. */
 interface Pace {
-  readonly greetingMs?: number;
+  readonly tookMs?: number;
   readonly loginMs?: number;
   readonly answerMs?: number;
 }
 
-function slowed(connect: Connect, clock: Clock, { greetingMs = 0, loginMs = 0, answerMs = 0 }: Pace): Connect {
-  return async (target, signal, onWaiting, onGreeting) => {
-    await clock.sleep(greetingMs, signal);
-    onGreeting?.();
+function slowed(connect: Connect, clock: Clock, { tookMs = 0, loginMs = 0, answerMs = 0 }: Pace): Connect {
+  return async (target, signal, onWaiting, onProgress) => {
+    await clock.sleep(tookMs, signal);
+    onProgress?.();
     await clock.sleep(loginMs, signal);
     const connection = await connect(target, signal, onWaiting);
     return {
@@ -65,7 +65,7 @@ function doubts(output: string): readonly string[] {
 
 it("waits by itself for hosts that are alive and slow", async () => {
   await using cluster = await openUp();
-  const pace = { greetingMs: 1000, loginMs: 7000, answerMs: 8000 };
+  const pace = { tookMs: 1000, loginMs: 7000, answerMs: 8000 };
   expect(await cluster.run("status --check", pace)).toMatchObject({ code: 0 });
   const { output } = await cluster.run("doctor", pace);
   expect(output).toMatch(/^ok +clocks/m);
@@ -75,7 +75,7 @@ it("waits by itself for hosts that are alive and slow", async () => {
 
 it("names --answer-timeout for hosts that say nothing in time, and waits for them with it", async () => {
   await using cluster = await openUp();
-  const pace = { greetingMs: 70_000 };
+  const pace = { tookMs: 70_000 };
   const { output } = await cluster.run("doctor", pace);
   expect(output).toMatch(/^unknown +nodes .* within 4 s \(to wait longer, use --answer-timeout\)/m);
   expect(doubts(output).filter((line) => line.startsWith("problem"))).toEqual([]);
@@ -87,9 +87,9 @@ it("names --answer-timeout for hosts that say nothing in time, and waits for the
 });
 
 it.each([
-  ["says nothing", { greetingMs: 1e9 }, 6000],
+  ["says nothing", { tookMs: 1e9 }, 6000],
   ["greets at once, then hangs", { loginMs: 1e9 }, 6000],
-  ["is slow, then hangs", { greetingMs: 1000, loginMs: 8000, answerMs: 1e9 }, 200_000],
+  ["is slow, then hangs", { tookMs: 1000, loginMs: 8000, answerMs: 1e9 }, 200_000],
 ])("status gives up on a manager that %s", async (_, pace, mostMs) => {
   await using cluster = await openUp();
   const { code, tookMs } = await cluster.run("status", pace);

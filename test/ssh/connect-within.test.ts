@@ -166,3 +166,18 @@ it.each([
   await clock.runUntil(connectWithin(() => Promise.reject(refused), target, wait, signal).catch(() => {}));
   expect(heard).toEqual(expected);
 });
+
+it.each([true, false])(
+  "a host that greets after the deadline is reached only if it is indispensable: %s",
+  async (isIndispensable) => {
+    const clock = new FakeClock();
+    const connect = async (_target, inner, hear) => {
+      await clock.sleep(3000, inner);
+      hear({ machine: "node1", owes: "identify itself as SSH" });
+      await clock.sleep(7000, inner);
+      return connection;
+    };
+    const reached = connectWithin(connect, target, { ...waiting(clock, 6000), isIndispensable }, signal);
+    expect(await clock.runUntil(reached.then(Boolean, () => false))).toBe(isIndispensable);
+  },
+);

@@ -7,6 +7,7 @@ import { isMember } from "../../swarm/members.ts";
 import { hostIn } from "../../swarm/ports.ts";
 import { majorityOf } from "../../swarm/quorum.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
+import { waitLonger } from "../../util/async/patience.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
@@ -151,9 +152,12 @@ async function queryOnce(
     return { kind: "answered", among: machines, leaderNowMs, ...report };
   }
   const trouble = troubleOf(query);
+  const isLate = [...machines.values()].some(
+    ({ name, state }) => named.has(name) && state.kind === "failed" && state.waitedMs !== undefined,
+  );
   const why =
     managers.length === 0 && named.size > 0
-      ? `none of the managers named in the cluster file answers: ${compressNames([...named])}`
+      ? `none of the managers named in the cluster file answers: ${compressNames([...named])}${isLate ? ` ${waitLonger}` : ""}`
       : whyOf(trouble, query.probes);
   return { kind: "none", why, trouble };
 }
