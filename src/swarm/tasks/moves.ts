@@ -1,5 +1,5 @@
 import type { SwarmTask } from "../engine.ts";
-import { type Moving, movingIn, movingOf, roomFinder, type SwarmWork } from "./moving.ts";
+import { demandOf, type Moving, movingIn, movingOf, roomFinder, type SwarmWork } from "./moving.ts";
 import { fits } from "./placement.ts";
 
 /** What happens to the tasks of one service on nodes that are evacuated. */
@@ -132,17 +132,15 @@ function crowdingIn({ services, tasks }: SwarmWork, all: readonly Moving[]): Cro
 }
 
 function judge(one: Moving, how: Departure | "evict", crowding: Crowding): Pick<Shortage, "kind" | "says"> | undefined {
-  const { desired, constraints, maxPerNode } = one.service;
+  const { desired, maxPerNode } = one.service;
   const [moving, running, fitting] = [one.moving.length, one.running.length, one.fitting.length];
   const where = one.machines.join(" and ");
   const what = moving === 1 ? "its task" : `its ${moving} tasks`;
   if (one.service.isGlobal && fitting === 0 && moving === running)
     return { kind: "stuck", says: `is global, and has no node left without ${where}` };
   if (!one.service.isReplicated) return undefined;
-  if (fitting === 0) {
-    const why = constraints.length > 0 ? ` satisfies ${constraints.join(", ")}` : " accepts tasks";
-    return { kind: "stuck", says: `cannot move ${what} from ${where}: no remaining node${why}` };
-  }
+  if (fitting === 0)
+    return { kind: "stuck", says: `cannot move ${what} from ${where}: no remaining node ${demandOf(one)}` };
   const room = maxPerNode === 0 ? Number.POSITIVE_INFINITY : fitting * maxPerNode;
   if (room < desired)
     return {

@@ -76,6 +76,8 @@ export interface Moving {
   readonly machines: readonly string[];
   /** The remaining nodes that suit it. Resource limits of nodes are not considered. */
   readonly fitting: readonly PlacementNode[];
+  /** Whether no node is left for it, and its image is not built for some. */
+  readonly isForeign: boolean;
   /** Why its new tasks cannot start before the old ones stop, as the end of a sentence; `undefined` if they can. */
   readonly hindrance: string | undefined;
 }
@@ -105,8 +107,10 @@ export function movingIn(work: SwarmWork): (leaving: ReadonlySet<string>) => rea
       const nodes = moving.map(({ nodeId }) => byId.get(nodeId) ?? { hostname: String(nodeId) });
       const names = [...new Set(nodes.map(({ hostname }) => hostname))];
       const machines = [...new Set(nodes.map(machineNameOf))];
-      const one = { service, running, moving, names, machines, fitting: fittingOf(service) };
-      return [{ ...one, hindrance: hindranceOf(one, open, roomFor) }];
+      const fitting = fittingOf(service);
+      const isForeign = fitting.length === 0 && open.some((node) => !hasPlatform(node, service.platforms));
+      const one = { service, running, moving, names, machines, fitting, isForeign };
+      return [{ ...one, hindrance: hindranceOf(one, roomFor) }];
     });
   };
 }
@@ -124,19 +128,20 @@ function byPlacement(search: Places): Places {
   };
 }
 
+/** What a service finds on no node, as the end of the sentence "no node …". */
+export function demandOf({ service: { constraints }, isForeign }: Pick<Moving, "service" | "isForeign">): string {
+  const wanted = constraints.length > 0 ? `satisfies ${constraints.join(", ")}` : "accepts tasks";
+  return isForeign ? `${wanted} and has a platform of its image` : wanted;
+}
+
 function hindranceOf(
-  { service, moving, fitting }: Omit<Moving, "hindrance">,
-  open: readonly PlacementNode[],
+  { service, moving, fitting, isForeign }: Omit<Moving, "hindrance">,
   roomFor: (node: PlacementNode, service: SwarmService) => number,
 ): string | undefined {
-  const { constraints, hostPorts, maxPerNode } = service;
+  const { hostPorts, maxPerNode } = service;
   const volumes = [...new Set(moving.flatMap(({ localVolumes }) => localVolumes))];
   if (!service.isReplicated) return service.isGlobal ? "it is a global service" : jobReason;
-  if (fitting.length === 0) {
-    const wanted = constraints.length > 0 ? `satisfies ${constraints.join(", ")}` : "accepts tasks";
-    const isForeign = open.some((node) => !hasPlatform(node, service.platforms));
-    return `no other node ${wanted}${isForeign ? " and has a platform of its image" : ""}`;
-  }
+  if (fitting.length === 0) return `no other node ${demandOf({ service, isForeign })}`;
   if (volumes.length > 0 && service.dataLabel !== "disposable") return `it keeps data there: ${volumes.join(", ")}`;
   if (service.waitsFor) return `it keeps data on ${awaitedMachines(service).join(", ")}`;
   if (whyNeverTwice(service)) return whyNeverTwice(service);
