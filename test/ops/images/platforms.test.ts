@@ -1,6 +1,7 @@
 import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { pushImages } from "../../../src/ops/images/push.ts";
+import { openRelay } from "../../../src/ops/images/relay.ts";
 import { desiredStack } from "../../../src/ops/stacks/desired.ts";
 import { openCalls } from "../../../src/swarm/api/client.ts";
 import { imageOf } from "../../../src/swarm/stacks/spec.ts";
@@ -80,6 +81,8 @@ async function open(local: Omit<LocalStore, "name">, processors = ["amd64"]) {
   return {
     laptop,
     loaded,
+    context,
+    sessions,
     push: () => pushImages(context, { images: [name], observed: { machines, leader: {} }, to: processors }, signal),
     plan: async () => {
       const { services, pushes } = await desiredStack(context, sources, signal);
@@ -141,4 +144,28 @@ describe.each([
     expect(await rig.push()).toMatchObject([{ error: refusal }]);
     expect(rig.loaded).toEqual({});
   });
+});
+
+it("relays each platform of a shared reference, also if the first eight holders have the same", async () => {
+  await using rig = await open({ store: "containerd", apiVersion: "1.53", listed: both, present: both }, both);
+  await using stack = new AsyncDisposableStack();
+  const { image } = await rig.plan();
+  const machines = [...Array(8).fill("amd64"), "arm64"].map((architecture, index) => {
+    const [id, present] = [`node${index}`, [architecture]];
+    const { dial } = localStore({ store: "classic", apiVersion: "1.45", name: image, listed: present, present });
+    const calls = stack.use(openCalls({ name: id, dial, clock: systemClock }).calls);
+    const node = { labels: { "belt.machine": id, "belt.pushed": "web" }, platform: { architecture } };
+    return { id, name: id, state: { kind: "running" }, calls, node };
+  });
+  const context = {
+    ...rig.context,
+    spec: { machines: [], providers: {} },
+    journal: { state: { emptyStops: new Set() } },
+    fleet: { list: async () => machines },
+    sessions: { open: async (machine) => machine },
+  };
+  const leader = { managers: { calls: { list: async () => [{ image, previous: "" }] } } };
+  await using relay = await openRelay(context, { leader, holders: machines.map(({ node }) => node) }, signal);
+  for (const session of rig.sessions) await relay.bringTo(session);
+  expect(rig.loaded).toEqual({ amd64: layerFor("amd64"), arm64: layerFor("arm64") });
 });
