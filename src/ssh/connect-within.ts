@@ -34,6 +34,8 @@ export interface WaitOptions {
 const FIRST_PAUSE_MS = 50;
 const LONGEST_PAUSE_MS = 250;
 const GROWTH = 1.3;
+/** A wait this long is for a whole boot, whose stages fail in different ways: silence, a closed port, a slow sshd. */
+const BOOT = { leastMs: 180_000, mostStages: 4 } as const;
 const REFUSED_PAUSE_MS = { first: 1000, longest: 5000, growth: 2 } as const;
 /** Firewalls such as ufw's `limit` block an address at its sixth connection within 30 s. */
 const RUNNING_PAUSE_MS = { shortest: 400, long: 7000, longest: 15_000 } as const;
@@ -50,7 +52,6 @@ export async function connectWithin(
   wait: WaitOptions,
   caller: AbortSignal,
 ): Promise<Connection> {
-  const end = wait.clock.elapsed() + wait.deadlineMs;
   const over = new AbortController();
   const done = new AbortController();
   const signal = AbortSignal.any([caller, over.signal]);
@@ -71,7 +72,7 @@ export async function connectWithin(
         if (wait.isRunning && progress.isMute && !isTurnedAway(error)) throw error;
         last = error;
       }
-      const rest = end - wait.clock.elapsed();
+      const rest = progress.restAfter(last);
       if (rest <= 0) throw last;
       const isRefused = isBeltError(last, "ssh.auth-refused", "ssh.closed");
       const { first, longest, growth } = REFUSED_PAUSE_MS;
@@ -105,16 +106,30 @@ class Progress {
   #waitingFor: string | undefined;
   #patienceMs = 0;
   #hasGreeted = false;
+  readonly #stages = new Set<string>();
+  readonly #from: number;
+  #deadlineMs: number;
 
   constructor(target: Target, wait: WaitOptions) {
     this.#target = target;
     this.#wait = wait;
     this.#began = wait.clock.now();
+    this.#from = wait.clock.elapsed();
+    this.#deadlineMs = wait.deadlineMs;
+  }
+
+  /** The time that is left after a failed attempt. It begins again when a booting machine reaches a new stage. */
+  restAfter(error: unknown): number {
+    const { clock, deadlineMs, isRunning } = this.#wait;
+    const [waitedMs, known] = [clock.elapsed() - this.#from, this.#stages.size];
+    if (!isRunning && deadlineMs >= BOOT.leastMs && known < BOOT.mostStages) this.#stages.add(messageOf(error));
+    if (known > 0 && this.#stages.size > known) this.#deadlineMs = deadlineMs + 1000 * Math.round(waitedMs / 1000);
+    return this.#deadlineMs - waitedMs;
   }
 
   /** How long all attempts may take. */
   get limitMs(): number {
-    return Math.max(this.#wait.deadlineMs, this.#patienceMs);
+    return Math.max(this.#deadlineMs, this.#patienceMs);
   }
 
   /** Whether the machine has accepted the connection, and has not greeted for long. */

@@ -58,6 +58,21 @@ describe("connectWithin", () => {
     expect([clock.elapsed(), clock.waiting]).toEqual([0, 0]);
   });
 
+  it.each([
+    [300_000, connection, 300],
+    [Number.POSITIVE_INFINITY, refused, 330],
+  ])("gives a boot its time again once the kernel answers (sshd after %d ms)", async (sshdMs, outcome, seconds) => {
+    const clock = new FakeClock();
+    const silence = new BeltError("ssh.unreachable", "no answer", { retryable: true });
+    const connect: Connect = async () => {
+      if (clock.elapsed() < sshdMs) throw clock.elapsed() < 150_000 ? silence : refused;
+      return connection;
+    };
+    const ended = connectWithin(connect, target, waiting(clock, 180_000), signal).catch((error) => error);
+    expect(await clock.runUntil(ended)).toBe(outcome);
+    expect(Math.round(clock.elapsed() / 1000)).toBe(seconds);
+  });
+
   it("tries again soon, so that a machine that boots in a second is met at once", async () => {
     const clock = new FakeClock();
     const connect: Connect = async () => {

@@ -2,7 +2,7 @@ import type { Connection } from "../../ssh/connection.ts";
 import { BeltError } from "../../util/errors.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { imageOfPrograms } from "./shell-image.ts";
-import { field, runScript } from "./steps/script.ts";
+import { field, runScript, secondsFor } from "./steps/script.ts";
 
 /**
  * Runs a container on a machine, with the engine's default log driver and runtime. Its image is the host's own shell with its
@@ -12,7 +12,8 @@ import { field, runScript } from "./steps/script.ts";
  * @throws BeltError `engine.unfit` with the engine's message if the container does not run.
  */
 export async function probeContainer(connection: Connection, signal: AbortSignal): Promise<boolean> {
-  const script = { title: "run a container", text: probeScript, deadlineMs: 90_000 };
+  const seconds = secondsFor(25, connection);
+  const script = { title: "run a container", text: probeScript(seconds), deadlineMs: (3 * seconds + 15) * 1000 };
   const { code, fields, output } = await runScript(connection, script, signal);
   if (code === 0) return field(fields, "client") !== "none";
   const why =
@@ -32,9 +33,9 @@ export function isRuntimeStuck(why: string): boolean {
 }
 
 /** The names are fixed, so that a probe also removes what one before it left when its machine lost power. */
-const probeScript = `
+const probeScript = (seconds: number): string => `
 command -v docker >/dev/null || { say client none; return 0; }
-engine() { timeout 25 docker -H unix:///var/run/docker.sock "$@"; }
+engine() { timeout ${seconds} docker -H unix:///var/run/docker.sock "$@"; }
 clean() { engine rm -f beltkit-probe; [ $? != 124 ] || return 124; engine rmi -f beltkit-probe; } >/dev/null 2>&1
 clean; [ $? != 124 ] || exit 124
 trap clean EXIT
