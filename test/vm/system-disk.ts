@@ -28,7 +28,15 @@ export async function systemDisk(name: keyof typeof systems): Promise<SystemDisk
     await rm(folder, { recursive: true, force: true });
     await mkdir(folder, { recursive: true });
     // QEMU's default arm64 processor signs pointers, which makes programs several times slower.
-    await execute("env", "QEMU_CPU=cortex-a72", "mmdebstrap", ...steps.options, system.suite, at("root"), ...steps.lines);
+    await execute(
+      "env",
+      "QEMU_CPU=cortex-a72",
+      "mmdebstrap",
+      ...steps.options,
+      system.suite,
+      at("root"),
+      ...steps.lines,
+    );
     await execute("bash", "-c", steps.finish, "bash", folder);
     await rm(at("root"), { recursive: true });
     await writeFile(at("recipe"), steps.digest);
