@@ -87,6 +87,13 @@ describe("AWS, by NVMe", () => {
 describe("Azure, by LUN", () => {
   beginAt("azure");
   it("a disk grows while it is written to", grow);
+
+  it("status names a disk that stays but fails its writes, and its fix works", async () => {
+    await rig.script("echo offline >/sys/block/sda/device/state");
+    const fix = await fixOf("on db1, the file system of /srv/data has recorded errors");
+    await rig.script("echo running >/sys/block/sda/device/state");
+    await fix();
+  });
 });
 
 /** The tests of a cloud share one swarm. Its disks are created, formatted, mounted and written to before the first. */

@@ -3,7 +3,7 @@ import { type Finding, finding, problem, unknown } from "../../util/finding.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
 import { bytesText } from "../../util/text/bytes-text.ts";
 import { readingDeadlineMs } from "../observe/query-swarm.ts";
-import { explainLoss, type Loss, mountFunctions } from "./lost-disks.ts";
+import { checkFileSystem, explainLoss, type Loss, mountFunctions } from "./lost-disks.ts";
 import { onMachines } from "./on-machines.ts";
 import { diskDropInPrefix } from "./steps/paths.ts";
 import { type Fields, mustRunScript, type Script, secondsFor } from "./steps/script.ts";
@@ -22,6 +22,8 @@ export interface Disk {
   readonly isData?: true;
   /** Set for a data disk that cannot be used; its numbers are 0 then. */
   readonly loss?: Loss;
+  /** Set for a data disk whose file system has recorded errors since its last check. */
+  readonly hasErrors?: true;
 }
 
 /** Lines of a script that report the disks, for {@link disksIn}; `seconds` is for each. They write nothing. A root that is read-only is always full. */
@@ -33,7 +35,9 @@ for folder in "$root" "$root/volumes" "$root/containers" /var/lib/containerd /va
 done
 for folder in $(sed -n 's/^RequiresMountsFor=//p' ${diskDropInPrefix}*.conf 2>/dev/null); do
   loss=$(loss_of "$folder")
-  if [ -n "$loss" ]; then say "$loss"Disk "0 0 0 0 $folder"; else say dataDisk "$(usage "$folder")"; fi
+  if [ -n "$loss" ]; then say "$loss"Disk "0 0 0 0 $folder"
+  elif has_errors "$folder"; then say faultyDisk "0 0 0 0 $folder"
+  else say dataDisk "$(usage "$folder")"; fi
 done`;
 
 /** How long one disk may take: a part of the host's time, so that a mount that hangs leaves time for the others. */
@@ -53,7 +57,11 @@ export function disksIn(fields: Fields): readonly Disk[] {
   const lost = (["missing", "unmounted", "stale"] as const).flatMap((loss) =>
     read(`${loss}Disk`).map((disk) => ({ ...disk, loss })),
   );
-  const disks = [...[...read("dataDisk"), ...lost].map((disk): Disk => ({ ...disk, isData: true })), ...read("disk")];
+  const faulty = read("faultyDisk").map((disk): Disk => ({ ...disk, hasErrors: true }));
+  const disks = [
+    ...[...read("dataDisk"), ...lost, ...faulty].map((disk): Disk => ({ ...disk, isData: true })),
+    ...read("disk"),
+  ];
   return [...new Map(disks.map((disk) => [disk.mount, disk])).values()];
 }
 
@@ -79,7 +87,11 @@ export function judgeDisks(machine: string, disks: readonly Disk[]): readonly Fi
     const what = `the disks of ${machine} cannot be read`;
     return [unknown("disks.unknown", [machine], what, onMachines([machine], "df", "-h"))];
   }
-  return disks.flatMap(({ mount, usedBytes, freeBytes, inodes, freeInodes, isData, loss }) => {
+  return disks.flatMap(({ mount, usedBytes, freeBytes, inodes, freeInodes, isData, loss, hasErrors }) => {
+    if (hasErrors) {
+      const what = `on ${machine}, the file system of ${mount} has recorded errors, so writes there may fail; its check stops the engine`;
+      return [problem("disks.unavailable", [machine], what, checkFileSystem(machine, mount))];
+    }
     if (loss) {
       const { cause, fix } = explainLoss(machine, mount, loss);
       return [problem("disks.unavailable", [machine], `on ${machine}, ${cause}`, fix)];
