@@ -39,7 +39,7 @@ export interface ConnectOptions {
   readonly tcpMs?: number;
   /** How long the SSH handshake may take; 15,000 by default. */
   readonly handshakeMs?: number;
-  /** How often a silent peer is probed; 5,000 by default. Three unanswered probes end the connection. */
+  /** How often a silent peer is probed; 5,000 by default. Three unanswered probes end the connection; a slow host gets more. */
   readonly keepaliveMs?: number;
   /** The environment for the operator's OpenSSH, for targets that need its configuration; by default this process's own. */
   readonly env?: OwnEnvironment;
@@ -121,7 +121,7 @@ export interface DialSettings {
   readonly tcpMs: number;
   /** How long SSH may then take until it is authenticated; longer for a machine that makes slow progress. */
   readonly handshakeMs: number;
-  /** How often a silent peer is probed. After three unanswered probes the connection is given up. */
+  /** How often a silent peer is probed. */
   readonly keepaliveMs: number;
   /** Called when a machine takes long. */
   readonly onWaiting: OnWaiting;
@@ -178,9 +178,12 @@ export async function dial(target: Target, settings: DialSettings, signal: Abort
   try {
     const what = (): string => handshakeLate(target, handshake.owes);
     const hint = `Check the machine's console: belt console ${target.name}`;
-    return await withDeadline({ ms, patienceMs, what, hint, code: "ssh.unreachable" }, clock, signal, () =>
+    const link = await withDeadline({ ms, patienceMs, what, hint, code: "ssh.unreachable" }, clock, signal, () =>
       authenticated({ target, settings, socket, pinned, handshake }),
     );
+    const silenceMs = Math.max(clock.answerTimeoutMs ?? 0, patienceAfter(clock.elapsed() - from));
+    link.endWhenSilent(settings.keepaliveMs, Math.max(3, Math.ceil(silenceMs / settings.keepaliveMs)));
+    return link;
   } catch (error) {
     socket.destroy();
     throw error;
@@ -273,7 +276,7 @@ function configOf(link: Link, settings: DialSettings, pinned: readonly PublicKey
     algorithms: { ...ALGORITHMS, serverHostKey: hostKeyAlgorithms(pinned) },
     readyTimeout: 0, // we have our own deadline
     keepaliveInterval: settings.keepaliveMs,
-    keepaliveCountMax: Math.max(3, Math.ceil((settings.clock.answerTimeoutMs ?? 0) / settings.keepaliveMs)),
+    keepaliveCountMax: Number.POSITIVE_INFINITY, // the link counts, once the login has shown how slow the host is
     strictVendor: false, // other servers than OpenSSH forward sockets too
   };
 }

@@ -93,6 +93,22 @@ export class Link {
     if (this.lost.aborted) retire(channel);
   }
 
+  /** Ends the connection when the peer has sent nothing for so many probes. Counting them, and not the time, survives a laptop's sleep. */
+  endWhenSilent(everyMs: number, mostProbes: number): void {
+    if (this.lost.aborted) return;
+    let probes = 0;
+    const timer = setInterval(() => {
+      if (++probes <= mostProbes) return;
+      this.#lose(new Error("Keepalive timeout"));
+      this.#socket.destroy();
+    }, everyMs).unref();
+    this.#socket.on("data", () => {
+      probes = 0;
+      timer.refresh();
+    });
+    this.lost.addEventListener("abort", () => clearInterval(timer), { once: true });
+  }
+
   /** Ends the connection from this side; work in progress fails with `ssh.closed`. */
   close(): void {
     this.#lose(new Error("belt closed the connection"));

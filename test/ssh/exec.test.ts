@@ -4,8 +4,7 @@ import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { Readable } from "node:stream";
 import fc from "fast-check";
-import ssh2 from "ssh2";
-import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { createConnect } from "../../src/ssh/connect.ts";
 import type { Connection } from "../../src/ssh/connection.ts";
 import { LATE_OUTPUT_MS, MAX_COLLECTED_BYTES } from "../../src/ssh/exec.ts";
@@ -342,11 +341,19 @@ describe("a connection that dies", () => {
     sshd.signalSessions("SIGCONT");
   });
 
-  it("is noticed within 20 s, unless another pace is set", async () => {
-    using dial = vi.spyOn(ssh2.Client.prototype, "connect");
-    await using _connection = await connect(sshd.target(), signal);
-    // ssh2 gives up when the question after the last one is due.
-    expect(dial.mock.lastCall).toMatchObject([{ keepaliveInterval: 5000, keepaliveCountMax: 3 }]);
+  it.each([
+    [0, 20],
+    [4, 45],
+  ])("is noticed, after a login of %d s, within %d s", async (login, silence) => {
+    const clock = new FakeClock();
+    const greeted = () => void vi.spyOn(clock, "elapsed").mockReturnValue(login * 1000);
+    vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+    onTestFinished(() => void vi.useRealTimers());
+    await using silent = await createConnect({ clock })(sshd.target(), signal, undefined, greeted);
+    vi.advanceTimersByTime(silence * 1000 - 1);
+    expect(silent.lost?.aborted).toBe(false);
+    vi.advanceTimersByTime(1);
+    expect(silent.lost?.aborted).toBe(true);
   });
 
   it("does not keep a command past its deadline when the machine freezes", async () => {

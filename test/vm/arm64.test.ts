@@ -73,7 +73,7 @@ async function deploy(
   return await belt(`stack deploy -c stack.yml --push ${stack}`, expected);
 }
 
-const only = (constraint: string) => ({ placement: { constraints: [constraint] } });
+const where = (constraint: string) => ({ placement: { constraints: [constraint] } });
 
 async function on(host: string, line: string): Promise<string> {
   return (await (host === "pi" ? site.pi : await site.native(host)).script(line)).trim();
@@ -185,11 +185,11 @@ describe("a swarm of an arm64 and an amd64 node", () => {
 
   it("says beforehand why a service cannot run, and the printed constraint helps", async () => {
     const refusal = /needs an image for linux\/arm64 on pi.*Nothing was changed/s;
-    expect(await deploy("odd", "amd64", only("node.platform.arch==aarch64"), 1)).toMatch(refusal);
-    expect(await deploy("odd", "arm64", only("node.platform.arch==arm64"), 1)).toContain("aarch64 for arm64");
+    expect(await deploy("odd", "amd64", where("node.platform.arch==aarch64"), 1)).toMatch(refusal);
+    expect(await deploy("odd", "arm64", where("node.platform.arch==arm64"), 1)).toContain("aarch64 for arm64");
     const global = await deploy("odd", "amd64", { mode: "global" }, 1);
     expect(global).toMatch(refusal);
-    await deploy("odd", "amd64", { mode: "global", ...only(/constraint (\S+)\./.exec(global)[1]) });
+    await deploy("odd", "amd64", { mode: "global", ...where(/constraint (\S+)\./.exec(global)[1]) });
     expect(await tasksOn("pc", "odd")).toBe("amd64");
     await belt("stack rm odd --yes");
   });

@@ -62,8 +62,7 @@ describe("OpenStack, by virtio", () => {
   it("a disk grows while it is written to", grow);
 
   it("a disk that is detached under its service stops it, also after a boot, until the fix of status has run", async () => {
-    for (const volume of rig.cloud.project.volumes.values())
-      Object.assign(volume, { holder: undefined, status: "available" });
+    detach();
     await expectMissing();
     await rig.bootWith((all) => all);
     await untilBooted();
@@ -71,7 +70,22 @@ describe("OpenStack, by virtio", () => {
     await fix();
   });
 
+  it("a device that never appears is named, and the advice helps", async () => {
+    await rig.show(() => []);
+    await untilInactive("/srv/data");
+    expect((await rig.run("up", "--yes")).stderr).toContain("detach the disk at the provider");
+    detach();
+    await rig.show((all) => all);
+    await up(sizes);
+    await expectAllRows();
+  });
+
   it("a successor gets the disk", succeed);
+
+  function detach(): void {
+    for (const volume of rig.cloud.project.volumes.values())
+      Object.assign(volume, { holder: undefined, status: "available" });
+  }
 });
 
 describe("AWS, by NVMe", () => {

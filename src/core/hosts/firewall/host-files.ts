@@ -13,7 +13,7 @@ export const trialFolder = "/run/beltkit-firewall";
 /** The timer and service that roll back rules that are not confirmed. */
 export const wayBackUnit = "beltkit-firewall-back";
 
-/** How long rules on trial stay, in seconds. */
+/** How long rules on trial stay, in seconds; longer on a slow host. */
 export const trialSeconds = 45;
 
 /**

@@ -10,8 +10,6 @@ import { firewallSteps } from "../steps/index.ts";
 import type { HostFirewallSpec } from "../steps/step.ts";
 import { removeFirewall } from "./scripts.ts";
 
-/** The deadline for a new connection through new rules, in milliseconds: shorter than their trial. */
-const provenWithinMs = 12_000;
 /** How many other hosts are updated at a time, in addition to the command's own. */
 const concurrency = 16;
 
@@ -31,7 +29,7 @@ export function hostFirewallOf(
   return {
     spec: spec.firewall && { ...spec.firewall, dataPathPort: dataPathPortOf(context) },
     members: async (signal) => memberAddresses(spec.swarm.advertise, await membership(signal)),
-    reconnect: (signal) => context.sessions.fresh(machine, provenWithinMs, signal),
+    reconnect: (signal, deadlineMs) => context.sessions.fresh(machine, deadlineMs, signal),
   };
 }
 

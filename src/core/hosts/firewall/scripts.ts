@@ -9,7 +9,6 @@ import {
   loadedFile,
   rulesFile,
   trialFolder,
-  trialSeconds,
   unitFile,
   unitName,
   unitText,
@@ -106,7 +105,7 @@ rm -rf ${trialFolder}`;
  * rules. The timer starts before the rules are loaded and runs on the host: killing belt or losing the connection does not stop
  * it.
  */
-export function trialScript({ own, links }: RuleTexts): string {
+export function trialScript({ own, links }: RuleTexts, seconds: number): string {
   return `${takeBackScript}
 mkdir -m 700 ${trialFolder} || exit 1
 cd ${trialFolder} || exit 1
@@ -124,7 +123,7 @@ for table in ${tables.map((table) => `"${table}"`).join(" ")}; do
   nft "list table $table" 2>/dev/null
 done >before.nft
 : >unconfirmed
-if ! said=$(systemd-run --quiet --collect --on-active=${trialSeconds} --timer-property=AccuracySec=1s \\
+if ! said=$(systemd-run --quiet --collect --on-active=${seconds} --timer-property=AccuracySec=1s \\
   --unit=${wayBackUnit} -- sh ${trialFolder}/way-back 2>&1); then
   rm -rf ${trialFolder}
   printf '%s\\n' "$said"

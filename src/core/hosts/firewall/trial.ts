@@ -1,12 +1,15 @@
 import type { Connection } from "../../../ssh/connection.ts";
 import type { Clock } from "../../../util/async/clock.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
-import { field, mustRunScript, runScript } from "../steps/script.ts";
+import { field, mustRunScript, runScript, secondsFor } from "../steps/script.ts";
 import type { HostFirewallSpec } from "../steps/step.ts";
 import type { Arrival } from "./arrival.ts";
 import { trialSeconds } from "./host-files.ts";
 import { isWithin } from "./merge.ts";
 import { confirmScript, type RuleTexts, takeBackScript, trialFailures, trialScript } from "./scripts.ts";
+
+/** How long a login through new rules may take, in seconds. It has a limit, because a lockout lasts as long as the trial. */
+const login = { usual: 12, most: 60 } as const;
 
 /** Rules for one host, and the connection to it. */
 export interface Trial {
@@ -29,20 +32,27 @@ export interface Trial {
  */
 export async function putOnTrial(trial: Trial, signal: AbortSignal): Promise<void> {
   const { connection, clock, hostFirewall } = trial;
+  const loginSeconds = Math.min(secondsFor(login.usual, connection), login.most);
+  const seconds = Math.max(trialSeconds, 3 * loginSeconds);
+  const reconnect = (): Promise<Connection> => hostFirewall.reconnect(signal, loginSeconds * 1000);
+  await load(connection, trialScript(trial.rules, seconds), signal);
   const from = clock.elapsed();
-  await load(connection, trial.rules, signal);
   try {
-    await using fresh = await hostFirewall.reconnect(signal);
-    await confirm(fresh, signal);
+    await using fresh = await reconnect();
+    await confirm(fresh, seconds, signal);
   } catch (error) {
     if (signal.aborted) throw error; // the host's timer rolls them back
-    await untilTakenBack(trial, from + (trialSeconds + 3) * 1000, signal);
-    throw isBeltError(error, "ssh.unreachable", "ssh.closed", "ssh.deadline") ? lockedOut(trial, error) : error;
+    await untilTakenBack(trial, from + (seconds + 3) * 1000, signal);
+    if (!isBeltError(error, "ssh.unreachable", "ssh.closed", "ssh.deadline")) throw error;
+    // Rules that name this computer are to blame only if it can log in without them.
+    const { arrival, operators } = trial;
+    await using _without = arrival.from && isWithin(arrival.from, operators) ? await reconnect() : undefined;
+    throw lockedOut(trial, error);
   }
 }
 
-async function load(connection: Connection, rules: RuleTexts, signal: AbortSignal): Promise<void> {
-  const result = await runScript(connection, { title: "load the firewall on trial", text: trialScript(rules) }, signal);
+async function load(connection: Connection, text: string, signal: AbortSignal): Promise<void> {
+  const result = await runScript(connection, { title: "load the firewall on trial", text }, signal);
   if (result.code === 0) return;
   const said = result.output.trim().split("\n").slice(0, 2).join(": ") || "no output";
   if (result.code === trialFailures.rulesRefused)
@@ -58,12 +68,12 @@ async function load(connection: Connection, rules: RuleTexts, signal: AbortSigna
   });
 }
 
-async function confirm(fresh: Connection, signal: AbortSignal): Promise<void> {
+async function confirm(fresh: Connection, seconds: number, signal: AbortSignal): Promise<void> {
   const fields = await mustRunScript(fresh, { title: "confirm the firewall", text: confirmScript }, signal);
   if (field(fields, "late") !== "yes") return;
   throw new BeltError(
     "timeout",
-    `${fresh.name}: the new firewall rules were rolled back, because belt could not confirm them over a new connection within ${trialSeconds} s`,
+    `${fresh.name}: the new firewall rules were rolled back, because belt could not confirm them over a new connection within ${seconds} s`,
     {
       hint: "Run the same command again.",
       retryable: true,

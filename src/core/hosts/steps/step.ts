@@ -20,7 +20,7 @@ export interface HostFirewallSpec {
   /** The source addresses of the cluster's machines. Resolves once every new machine has one. */
   members(signal: AbortSignal): Promise<readonly string[]>;
   /** Opens another connection to the host. @throws BeltError `ssh.*` */
-  reconnect(signal: AbortSignal): Promise<Connection>;
+  reconnect(signal: AbortSignal, deadlineMs: number): Promise<Connection>;
 }
 
 /** What a step needs to inspect a connected machine without changing it. */

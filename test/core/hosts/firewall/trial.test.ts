@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { putOnTrial, type Trial } from "../../../../src/core/hosts/firewall/trial.ts";
 import type { Connection } from "../../../../src/ssh/connection.ts";
 import { BeltError } from "../../../../src/util/errors.ts";
@@ -18,10 +18,11 @@ function trial(
 ) {
   const connection = new ScriptedConnection(open);
   const clock = hastyClock();
-  const reconnect = async (): Promise<Connection> => {
+  const reconnect = vi.fn(async (): Promise<Connection> => {
+    if (reconnect.mock.calls.length > 1) return new ScriptedConnection([]); // the rules are gone
     if (fresh instanceof Error) throw fresh;
     return fresh;
-  };
+  });
   const hostFirewall = { spec: undefined, members: async () => [], reconnect };
   const arrival = { from: "198.51.100.9", port: 22 };
   return {
@@ -68,6 +69,24 @@ describe("rules on trial", () => {
     });
     expect(given.connection.unused).toEqual([]);
     expect(given.clock.elapsed()).toBe(0);
+  });
+
+  it("are not blamed for a host that takes no login without them either", async () => {
+    const given = trial([load, takeBack], unreachable, { arrival: { from: "203.0.113.7", port: 22 } });
+    given.hostFirewall.reconnect.mockRejectedValue(unreachable);
+    await expect(putOnTrial(given, signal())).rejects.toBe(unreachable);
+  });
+
+  it.each([
+    [0, 12, 45],
+    [30, 30, 90],
+    [3600, 60, 180],
+  ])("on a host that may take %d s get %d s for the login, and stay for %d s", async (patience, login, stay) => {
+    const given = trial([load], new ScriptedConnection([confirm]));
+    Object.assign(given.connection, { patienceMs: patience * 1000 });
+    await putOnTrial(given, signal());
+    expect(given.hostFirewall.reconnect).toHaveBeenCalledWith(expect.anything(), login * 1000);
+    expect(given.connection.commands[0].stdin).toContain(`--on-active=${stay} `);
   });
 
   it("are left to the host's own timer where the open connection is gone too", async () => {

@@ -39,7 +39,7 @@ describe("every script", () => {
     ["that takes the configuration away", removal],
     ["that installs nft", nftScript],
     ["that reads the firewall", checkScript],
-    ["that puts a firewall on trial", trialScript({ own: "table inet beltkit {}", links: "" })],
+    ["that puts a firewall on trial", trialScript({ own: "table inet beltkit {}", links: "" }, 45)],
     ["that confirms a firewall", confirmScript],
     ["that takes a firewall away", removalScript],
   ])("%s is read by a POSIX shell", async (_, text) => {
