@@ -85,7 +85,8 @@ async function openShop() {
     "try belt": (name) => (seen.uploads.includes(name) ? "" : undefined),
     "unpack belt": () => "",
     "install the watcher": (name) => stop(name).then(() => ""),
-    "read the watcher's log": () => `the cloud refuses ${env.HCLOUD_TOKEN}`,
+    "read the watcher's log": () =>
+      `belt.NRestarts=0\nbelt.CPUUsageNSec=${1e9 * (seen.cpuSeconds?.shift() ?? 0)}\nthe cloud refuses ${env.HCLOUD_TOKEN}`,
     "remove the watcher": async (name) => ((await stop(name)) ? "belt.found=yes\n" : ""),
     "start the watcher": async (name) => {
       if (seen.isBroken) return "";
@@ -286,6 +287,9 @@ describe("installed watchers", () => {
       "failed",
       "the watcher on mg1 did not send a heartbeat within 90 s. Its log ends with:\nthe cloud refuses [secret]",
     ]);
+    // One that computes is still starting.
+    shop.seen.cpuSeconds = [40, 80, 81];
+    expect((await shop.install("mg1")).failures[0].error.message).toContain("within 270 s");
 
     const unit = await shop.with(({ watch }) => watch.unit({}));
     expect(unit).toContain("# This cluster uses: HCLOUD_TOKEN, ALERT_URL\n");
