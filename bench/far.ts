@@ -22,7 +22,7 @@ interface Pair {
 /** Commands on 1+2 machines that are 0, 30 and 200 ms away, each in turns with its peer. No peer shares a connection between commands. */
 export async function* benchFar(): AsyncIterable<Report> {
   const busyBeforePercent = await untilQuiet();
-  const rows = [...(await everydayRows()), ...(await firstUpRows())];
+  const rows = [...(await everydayRows()), ...(await hostRows())];
   const base = Number(rows[0]?.["trips"]);
   yield {
     version: 1,
@@ -101,14 +101,27 @@ function stackFile(edit: number): string {
   return JSON.stringify({ version: "3.9", services: { ...services, service1: { ...service, deploy } }, secrets });
 }
 
-async function firstUpRows(): Promise<readonly Row[]> {
+/** Existing hosts, as root and as a user with sudo. */
+async function hostRows(): Promise<readonly Row[]> {
   await using hosts = await openHosts(3);
   await using distance = await openDistance(hosts);
-  const belt = async () => (await hosts.up(current, "off")).first;
-  return await rowsOf(
-    [{ command: "a first belt up of existing hosts", belt, peer: () => hosts.join("off") }],
-    distance,
-  );
+  const rows: Row[] = [];
+  for (const user of ["root", "admin"]) {
+    const first: Pair = {
+      command: `a first belt up of existing hosts, as ${user}`,
+      belt: async () => (await hosts.up(current, "off", user)).first,
+      ...(user === "root" && { peer: () => hosts.join("off") }),
+    };
+    rows.push(...(await rowsOf([first], distance)));
+    await using bench = await hosts.cluster(current, "off", user);
+    await bench.belt("up", "--yes");
+    const pairs = ["plan", "status", "ps"].map((word) => ({
+      command: `belt ${word} there, as ${user}`,
+      belt: () => bench.belt(word),
+    }));
+    rows.push(...(await rowsOf(pairs, distance)));
+  }
+  return rows;
 }
 
 async function rowsOf(pairs: readonly Pair[], distance: Distance): Promise<readonly Row[]> {

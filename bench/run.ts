@@ -1,3 +1,4 @@
+import { benchAnsible } from "./ansible.ts";
 import { benchCommands } from "./commands.ts";
 import { benchDeploy } from "./deploy.ts";
 import { benchExec } from "./exec.ts";
@@ -27,6 +28,7 @@ const benchmarks: Readonly<Record<string, () => AsyncIterable<Report>>> = {
   up: benchUp,
   laptop: benchLaptop,
   hosts: benchHosts,
+  ansible: benchAnsible,
   far: benchFar,
   lost: benchLost,
   fanout: benchFanOut,
