@@ -46,11 +46,14 @@ export interface MachineRequest {
   /**
    * A read-only check of a host that is about to be adopted. Call it before writing anything to the host, with the addresses that
    * the machine will have. Rejects if the host is unsuitable.
+   *
+   * @param privateAddress replaces that of `at`, so that the check can begin while the host is still being asked for it.
    */
   readonly inspect?: (
     connection: Connection,
     at: Pick<Machine, "publicAddress" | "privateAddress">,
     signal: AbortSignal,
+    privateAddress?: Promise<string | undefined>,
   ) => Promise<void>;
   /** A digest of this request. The provider stores it and returns it as {@link Machine.specHash}. */
   readonly specHash: string;

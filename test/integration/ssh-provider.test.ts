@@ -120,6 +120,22 @@ describe("a host that exists already", () => {
   const take = async (provider: Provider, clusterId: string, change: Partial<MachineRequest> = {}) =>
     (await provider.create([request(clusterId, "e", change)], signal))[0];
 
+  it("is inspected while it is asked whose it is, which counts only if it has no marker", async () => {
+    const before = await everything();
+    await using provider = await ssh.open(contextFor("inspected"));
+    const inspect: MachineRequest["inspect"] = async (_, __, ___, address) => {
+      throw new Error(`${await Promise.race([address, "not known"])}, then ${await address}`);
+    };
+    const error = { message: expect.stringContaining(`not known, then ${host().privateAddress}`) };
+    expect(await take(provider, "one", { inspect })).toMatchObject({ kind: "refused", error });
+    expect(await everything()).toBe(before);
+
+    const { machine } = await take(provider, "one");
+    const hangs: MachineRequest["inspect"] = (_, __, inner) => systemClock.sleep(3_600_000, inner);
+    expect(await take(provider, "one", { inspect: hangs })).toMatchObject({ kind: "exists" });
+    await provider.remove([machine], signal);
+  });
+
   it("is given back as it was", async () => {
     const before = await everything();
     await using provider = await ssh.open(contextFor("given-back"));

@@ -1,7 +1,7 @@
+import type { Machine } from "../../providers/provider.ts";
 import { isBeltError } from "../../util/errors.ts";
 import { type Finding, problemOf } from "../../util/finding.ts";
-import { awaitingFacts } from "./bootstrap-context.ts";
-import { readHost } from "./inspect/inspect-host.ts";
+import { peekHostFacts } from "./inspect/host-facts.ts";
 import { type HostReading, readingAhead } from "./read-ahead.ts";
 import { bootstrapSteps } from "./steps/index.ts";
 import type { InspectContext, Step } from "./steps/step.ts";
@@ -16,19 +16,22 @@ export interface Ahead extends HostReading {
   readonly obstacles: readonly Finding[];
 }
 
+interface Previewed extends Omit<InspectContext, "facts" | "machine"> {
+  readonly machine: Machine | Promise<Machine>;
+  /** More steps, whose reads are only sent along. */
+  readonly along?: readonly Step[] | undefined;
+}
+
 /**
- * Looks at a host with every step of a bootstrap, and changes nothing. `along` are more steps, whose reads are only sent along.
+ * Looks at a host with every step of a bootstrap, and changes nothing.
  *
  * @throws BeltError `ssh.*`, and `host.unsupported` for a host of which nothing else can be told.
  */
-export async function previewBootstrap(
-  { along = [], ...host }: Omit<InspectContext, "facts"> & { readonly along?: readonly Step[] | undefined },
-  signal: AbortSignal,
-): Promise<Ahead> {
+export async function previewBootstrap({ along = [], ...host }: Previewed, signal: AbortSignal): Promise<Ahead> {
   const reads = [...bootstrapSteps, ...along].flatMap((step) => step.reads ?? []);
   const { connection, answers } = readingAhead(host.connection, reads);
-  const context = awaitingFacts({ ...host, connection });
-  await readHost.look(context, signal);
+  const facts = await peekHostFacts(connection, host.clock, signal);
+  const context: InspectContext = { ...host, connection, facts, machine: await host.machine };
   const changes: string[] = [];
   const obstacles = new Map<string, Finding>();
   let restarts = false;
@@ -41,7 +44,7 @@ export async function previewBootstrap(
     } catch (error) {
       signal.throwIfAborted();
       if (!isBeltError(error) || error.code.startsWith("ssh.")) throw error;
-      obstacles.set(error.message, problemOf(host.machine.name, error));
+      obstacles.set(error.message, problemOf(context.machine.name, error));
     }
   }
   return { facts: context.facts, answers, changes, restarts, obstacles: [...obstacles.values()] };

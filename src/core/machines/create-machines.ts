@@ -195,8 +195,9 @@ function requestFor(
     ...keys,
     ...(host && {
       host: { ...host, name, group },
-      inspect: async (connection, at, inner) => {
+      inspect: async (connection, known, inner, privateAddress) => {
         const { requireFitting } = await import("../hosts/adopt/new-hosts.ts");
+        const at = async () => ({ ...known, ...(privateAddress && { privateAddress: await privateAddress }) });
         const reading = await requireFitting(context, { name, group, role, host, connection, at, nodes }, inner);
         if (reading) readings.set(name, reading);
       },

@@ -95,6 +95,8 @@ async function enterAsWorker(entry: Entry, signal: AbortSignal): Promise<Joined>
   // The file may demote this manager: until then it can act for the swarm like any other.
   if (swarm.state === "active" && swarm.isManager)
     return await entry.results.phase(entry.node.name, "join", () => lead(entry, swarm, signal));
+  // This connection has not asked the engine yet: its version is agreed on during the wait. A failure shows again at the join.
+  if (entry.before) entry.session.calls.requireAnswer({ ms: pingMs }, signal).catch(() => {});
   // The wait for a leader is not this machine's own work: it stays outside its phase.
   const leader = await entry.formation.leader.catch(() => undefined);
   if (leader && swarm.state === "inactive") await entry.images?.bringTo(entry.session, leader);
@@ -228,6 +230,9 @@ async function lead(entry: Entry, local: LocalSwarm, signal: AbortSignal): Promi
   const swarmId = await knownSwarm(entry, local, signal);
   const { clock, random } = context.deps;
   const init = { request, swarmId, canRecover: entry.canRecover, clock, emit: context.deps.emit };
+  // For the calls of all who join. Other users than root would pay a process for each stream.
+  if (local.state === "inactive" && session.connection.user === "root")
+    session.calls.prepare(context.spec.machines.length + 1, signal);
   // Managers that just started take a few seconds to elect a leader.
   const result = await retry(election, { clock, random }, signal, (attempt) =>
     initSwarm(session.engine, attempt === 1 ? { ...init, local } : init, signal),
@@ -236,7 +241,7 @@ async function lead(entry: Entry, local: LocalSwarm, signal: AbortSignal): Promi
   if (context.journal.state.swarmId !== result.swarmId)
     await context.journal.record({ kind: "swarm", swarmId: result.swarmId });
   const managers = managersVia(context, { by: session });
-  await context.lock.meet(managers, signal);
+  await context.lock.meet(managers, signal, result.swarm);
   if (result.effect === "changed" && settings.autolock) await rememberUnlockKey(context, session.engine, signal);
   const leader: Leader = {
     name: node.name,

@@ -1,10 +1,11 @@
 import type { Connection } from "../../ssh/connection.ts";
 import { commandArguments } from "../../ssh/exec.ts";
-import { connectAsOperator } from "../../ssh/openssh/connect-as-operator.ts";
+import { connectAsOperator, type OwnConnection } from "../../ssh/openssh/connect-as-operator.ts";
 import type { OwnHost } from "../../ssh/openssh/own-host.ts";
 import { readSshSettings, type SshSettings } from "../../ssh/openssh/settings.ts";
 import { fingerprintOf } from "../../ssh/public-key.ts";
 import { notWritten, writeCommand } from "../../ssh/write-file.ts";
+import { noLongerNeeded } from "../../util/async/clock.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { randomHex } from "../../util/random.ts";
@@ -35,7 +36,8 @@ export async function adoptHost(
   const { user, keyExchanges } = settings;
   const login = { name: request.name, host: way, user, keyExchanges, hostKeys: "strict" } as const;
   await using connection = await connectAsOperator(login, context, signal);
-  const survey = await surveyHost(connection, request.authorizedKeys, signal);
+  const at = { publicAddress: publicAddressOf(settings), privateAddress: entry.privateAddress };
+  const survey = await surveyAndInspect(connection, request, at, signal);
   const foreign = survey.marker && foreignMarker(survey.marker, { ...request, address: entry.address });
   if (foreign) throw foreign;
   await refuseReplacedKey(request, survey, context);
@@ -43,7 +45,6 @@ export async function adoptHost(
   const host = recordOf({ request, entry, way, settings, survey, marker });
   const taken = adoptedMachine(host, entry, { kind: "running" });
   const machine: Machine = { ...taken, given: { ...taken.given, settings } };
-  if (!survey.marker) await request.inspect?.(connection, machine, signal);
   await memory.whilePending(host, async () => {
     const claim = { marker, before: survey.marker, keys: missingKeys(request, survey) };
     if (survey.marker && survey.marker.user !== marker.user) await removeKeys(connection, survey.marker, signal);
@@ -54,6 +55,26 @@ export async function adoptHost(
     await memory.put(host);
   });
   return { kind: survey.marker ? "exists" : "accepted", machine };
+}
+
+/** Asks at once whose a host is and whether it is fit. The second question is dropped for a host that has a marker. */
+async function surveyAndInspect(
+  connection: OwnConnection,
+  request: MachineRequest,
+  at: Pick<Machine, "publicAddress" | "privateAddress">,
+  signal: AbortSignal,
+): Promise<Survey> {
+  const needless = new AbortController();
+  const surveying = surveyHost(connection, request.authorizedKeys, signal);
+  const address = surveying.then(({ marker, ownAddress }) =>
+    marker ? Promise.reject(noLongerNeeded) : (at.privateAddress ?? ownAddress),
+  );
+  address.catch(() => needless.abort(noLongerNeeded));
+  const inspecting = request.inspect?.(connection, at, AbortSignal.any([signal, needless.signal]), address);
+  await Promise.allSettled([surveying, inspecting]);
+  const survey = await surveying;
+  if (!survey.marker) await inspecting;
+  return survey;
 }
 
 /** An old export must not bring a replaced key back to a host on which its holder has a login of their own. A restore has no other key. */
@@ -165,9 +186,9 @@ export async function claimHost(
 ): Promise<void> {
   const content = markerText(marker);
   if (before && content === markerText(before) && keys.length === 0) return;
-  const { argv, stdin } = writeCommand({ path: markerFile, content, mode: 0o644, isNew: !before });
-  const command = ["sh", "-c", scriptFor(keys), "sh", ...commandArguments(connection, argv, true)];
-  const result = await connection.exec(command, { signal, stdin });
+  const { argv } = writeCommand({ path: markerFile, content, mode: 0o644, isNew: !before });
+  const command = ["sh", "-c", scriptFor(content, keys), "sh", ...commandArguments(connection, argv, true)];
+  const result = await connection.exec(command, { signal });
   if (result.code === 0) return;
   const { name, user, address } = connection;
   if (!result.stdout.includes("marked")) {
@@ -191,10 +212,13 @@ function claimedMeanwhile(winner: Marker, { clusterId }: Marker, { name, address
   );
 }
 
-/** Runs its arguments as a command, then appends the keys to the user's own file, without duplicates. */
-function scriptFor(keys: readonly string[]): string {
+/**
+ * Passes the marker to the command in its arguments, then appends the keys to the user's own file, without duplicates. Both are public,
+ * and as input they would wait for one more round trip.
+ */
+function scriptFor(marker: string, keys: readonly string[]): string {
   return `set -eu
-"$@"
+${quoteCommand(["printf", "%s", marker])} | "$@"
 echo marked
 ${quoteCommand(["set", "--", ...keys])}
 [ $# -gt 0 ] || exit 0

@@ -1,7 +1,7 @@
 import { poll, type Waiter } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { NodeId } from "../../util/names.ts";
-import type { Engine, InitRequest, LocalSwarm } from "../engine.ts";
+import type { Engine, InitRequest, LocalSwarm, SwarmObject } from "../engine.ts";
 import { clusterLabel } from "../identity.ts";
 import { membershipOf } from "./membership.ts";
 import { foreign, halfJoined } from "./trouble.ts";
@@ -23,6 +23,8 @@ export interface InitResult {
   readonly nodeId: NodeId;
   readonly swarmId: string;
   readonly effect: "changed" | "unchanged";
+  /** The swarm, if it was just started. */
+  readonly swarm?: SwarmObject;
 }
 
 /**
@@ -36,7 +38,7 @@ export async function initSwarm(engine: Engine, init: SwarmInit, signal: AbortSi
   if (local.state === "inactive") {
     const nodeId = await engine.swarm.init(init.request, signal);
     const swarm = await engine.swarm.inspect(signal);
-    return { nodeId, swarmId: swarm.id, effect: "changed" };
+    return { nodeId, swarmId: swarm.id, effect: "changed", swarm };
   }
   if (!local.isManager) throw foreign(engine.name, "it is a worker in a swarm that it did not create");
   const swarm = await engine.swarm.inspect(signal);

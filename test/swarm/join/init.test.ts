@@ -27,7 +27,7 @@ beforeEach(() => {
 
 describe("init", () => {
   it("makes a swarm on an engine that is in none", async () => {
-    expect(await initSwarm(engine, init, signal)).toEqual({
+    expect(await initSwarm(engine, init, signal)).toMatchObject({
       nodeId: "mg0-id",
       swarmId: "swarm-of-mg0",
       effect: "changed",

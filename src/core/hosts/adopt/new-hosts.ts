@@ -1,6 +1,5 @@
 import { hostSpecFor } from "../../../config/schema/host-settings.ts";
 import type { MachineSpec } from "../../../config/types.ts";
-import type { Machine } from "../../../providers/provider.ts";
 import type { Connection } from "../../../ssh/connection.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
 import { isBeltError } from "../../../util/errors.ts";
@@ -14,7 +13,7 @@ import { CopiedHosts } from "../copied-hosts.ts";
 import type { HostReading } from "../read-ahead.ts";
 import { dataPathPortOf, otherHostsIn } from "../run-steps.ts";
 import { firewall } from "../steps/firewall.ts";
-import { examineHost, type HostReport, type ProbeTarget, probeHost } from "./probe-hosts.ts";
+import { type Addresses, examineHost, type HostReport, type ProbeTarget, probeHost } from "./probe-hosts.ts";
 import type { SwarmToJoin } from "./swarm-to-join.ts";
 
 /** How many hosts are inspected at a time. */
@@ -99,7 +98,7 @@ type QueryNodes = SwarmToJoin["nodes"];
 /** The connection to a host, and its addresses. */
 interface Reached {
   readonly connection: Connection;
-  readonly at: Pick<Machine, "publicAddress" | "privateAddress">;
+  readonly at: () => Promise<Addresses>;
   readonly nodes: QueryNodes;
 }
 

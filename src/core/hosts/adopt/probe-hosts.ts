@@ -102,10 +102,10 @@ export async function probeHost(target: ProbeTarget, deps: Probing, signal: Abor
   const { clusterId } = target;
   const { verified } = connection;
   const [marker, about] = await Promise.all([readMarker(connection, signal), aboutHost(connection, signal)]);
-  const addresses = {
+  const addresses = async (): Promise<Addresses> => ({
     publicAddress: publicAddressOf(settings),
     privateAddress: target.privateAddress ?? about.ownAddress,
-  };
+  });
   const joins = marker ? undefined : target.joins;
   const examined = await examineHost(connection, { ...target, joins, addresses }, deps, signal);
   const { facts, changes, restarts, obstacles, warnings, engine } = examined;
@@ -142,6 +142,9 @@ export async function probeHost(target: ProbeTarget, deps: Probing, signal: Abor
 const alreadyInSwarm =
   "already belongs to a swarm, so it cannot join another; to manage that whole swarm: belt adopt --swarm MANAGER";
 
+/** The addresses that a host will have as a machine. */
+export type Addresses = Pick<Machine, "publicAddress" | "privateAddress">;
+
 /** What a host is like, apart from whose it is. */
 interface Examined extends Ahead {
   /** Absent if no engine answers. */
@@ -157,21 +160,25 @@ interface Examined extends Ahead {
 export async function examineHost(
   connection: Connection,
   target: Omit<ProbeTarget, "hostKeys" | "privateAddress"> & {
-    readonly addresses: Pick<Machine, "publicAddress" | "privateAddress">;
+    /** Not needed until the host has answered. */
+    readonly addresses: () => Promise<Addresses>;
     readonly along?: readonly Step[];
   },
   deps: Pick<Dependencies, "clock">,
   signal: AbortSignal,
 ): Promise<Examined> {
   const { name, host, addresses, engineSpec, hostSpec, dataPathPort, otherHosts, isNode = true, joins } = target;
-  const { publicAddress, privateAddress } = addresses;
-  const machine = machineOf({ name, user: connection.user, publicAddress, privateAddress }, host, joins?.node);
+  const coming = addresses().then(({ publicAddress, privateAddress }) =>
+    machineOf({ name, user: connection.user, publicAddress, privateAddress }, host, joins?.node),
+  );
   const settings = { engineSpec, hostSpec, dataPathPort, otherHosts, surroundings: target.surroundings };
-  const context = { ...settings, machine, connection, isNode, clock: deps.clock };
-  const [ahead, engine] = await Promise.all([
-    previewBootstrap({ ...context, along: target.along }, signal),
-    engineInfo(context, ["engine.unreachable", "ssh.closed", "ssh.deadline"], signal),
+  const known = { ...settings, connection, isNode, clock: deps.clock };
+  const [machine, ahead, engine] = await Promise.all([
+    coming,
+    previewBootstrap({ ...known, machine: coming, along: target.along }, signal),
+    engineInfo(known, ["engine.unreachable", "ssh.closed", "ssh.deadline"], signal),
   ]);
+  const context = { ...known, machine };
   const { facts, obstacles } = ahead;
   const ofSwarm = joins ? await joinObstacles({ machine, facts, local: engine?.swarm }, joins, signal) : [];
   const ofEngine = isNode && engine?.liveRestore ? staleLiveRestore(name, obstacles) : [];
