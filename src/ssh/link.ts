@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import type { Client, ClientChannel } from "ssh2";
-import type { Clock } from "../util/async/clock.ts";
+import { type Clock, every } from "../util/async/clock.ts";
 import { Semaphore } from "../util/async/concurrency.ts";
 import { type Deadline, withDeadline } from "../util/async/deadline.ts";
 import { following } from "../util/async/following.ts";
@@ -97,16 +97,17 @@ export class Link {
   endWhenSilent(everyMs: number, mostProbes: number): void {
     if (this.lost.aborted) return;
     let probes = 0;
-    const timer = setInterval(() => {
+    // In real time, as ssh2 sends its probes.
+    const timer = every(everyMs, () => {
       if (++probes <= mostProbes) return;
       this.#lose(new Error("Keepalive timeout"));
       this.#socket.destroy();
-    }, everyMs).unref();
+    });
     this.#socket.on("data", () => {
       probes = 0;
-      timer.refresh();
+      timer.restart();
     });
-    this.lost.addEventListener("abort", () => clearInterval(timer), { once: true });
+    this.lost.addEventListener("abort", timer.stop, { once: true });
   }
 
   /** Ends the connection from this side; work in progress fails with `ssh.closed`. */

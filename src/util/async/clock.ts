@@ -49,3 +49,9 @@ export function after(clock: Clock, ms: number, ring: () => void): () => void {
   );
   return () => over.abort(noLongerNeeded);
 }
+
+/** Calls `ring` again and again in real time, without keeping the process alive. A restart is cheap enough for each packet. */
+export function every(ms: number, ring: () => void): Readonly<Record<"restart" | "stop", () => void>> {
+  const timer = setInterval(ring, ms).unref();
+  return { restart: () => void timer.refresh(), stop: () => clearInterval(timer) };
+}
