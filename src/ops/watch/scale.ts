@@ -4,14 +4,15 @@ import { nodeToBe, strandedIn, strandedText } from "../../core/data/homes.ts";
 import { guardPrice } from "../../core/machines/price.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { wasCordoned } from "../../core/plan/owned-labels.ts";
-import type { Resources, SwarmNode, SwarmService, TaskRecord } from "../../swarm/engine.ts";
+import type { Resources, SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { isShort, judgeAll } from "../../swarm/tasks/judge.ts";
-import { roomOn } from "../../swarm/tasks/moving.ts";
-import { fits, isOpen, type PlacementNode, suits } from "../../swarm/tasks/placement.ts";
+import { NodeLoad } from "../../swarm/tasks/node-load.ts";
+import { fits, isOpen, suits } from "../../swarm/tasks/placement.ts";
 import { isBeltError } from "../../util/errors.ts";
 import { hasLeft, type Repair, type Situation, type Watched } from "./decide.ts";
 import { isSeenWithData, plainContainersOn } from "./note-data.ts";
+import { accepts, firstFit, stayingFinder } from "./packing.ts";
 import type { Timers } from "./timers.ts";
 
 /** The services, and their tasks in any state. */
@@ -44,12 +45,6 @@ export function withExtras(spec: ClusterSpec, names: ReadonlySet<string>): Clust
   };
 }
 
-/** A node, real or imagined, and the tasks that it has or would get. */
-interface Bin {
-  readonly node: PlacementNode;
-  readonly tasks: Pick<TaskRecord, "nodeId" | "serviceId">[];
-}
-
 /**
  * Decides on extras by fitting tasks on nodes. The engine's own message does not tell whether a new node would help.
  *
@@ -68,22 +63,24 @@ export function decideScaling(
     ({ isEnding, state }) => !isEnding && !["complete", "failed", "rejected"].includes(state),
   );
   const placed = Map.groupBy(live, ({ nodeId }) => nodeId);
-  const bins = (): Bin[] => nodes.filter(isOpen).map((node) => ({ node, tasks: [...(placed.get(node.id) ?? [])] }));
+  const byId = new Map(services.map((service) => [service.id, service]));
+  const tasksOn = (nodeId: string) => (placed.get(nodeId) ?? []).flatMap(({ serviceId }) => byId.get(serviceId) ?? []);
+  const loads = nodes.filter(isOpen).map((node) => new NodeLoad(node, tasksOn(node.id)));
   const own = watched.filter(({ desired }) => extras.has(desired.name));
   // All timers are asked in every round, or they would begin anew.
   const youngestMs = Math.min(
     ...own.map(({ desired, machine }) => timers.ageMs(`extra ${desired.name} ${machine?.id}`)),
   );
-  const pending = (placed.get("") ?? []).flatMap(({ serviceId }) => services.find(({ id }) => id === serviceId) ?? []);
+  const pending = tasksOn("");
   const waiting = pending.filter(({ id }) => timers.ageMs(`pending ${id}`) >= watch.growAfterMs);
-  const growth = grow(situation, { watched, waiting, workload, bins: bins() });
+  const growth = grow(situation, { watched, waiting, workload, loads });
   const short = judgeAll({ services, tasks: history, nodes })
     .filter(isShort)
     .map(({ service }) => service);
 
   const low = own.filter(({ desired, node, state }) => {
     if (node?.status !== "ready" || desired.name === situation.runsOn) return false;
-    const reserved = reservedShare(node, placed.get(node.id) ?? [], services);
+    const reserved = reservedShare(node, tasksOn(node.id));
     return wasCordoned(node) || (state === "well" && reserved < leastReserved);
   });
   const idle = low.filter(({ desired, node }) => {
@@ -93,15 +90,13 @@ export function decideScaling(
     // Its removal was interrupted, or has failed.
     return (node && wasCordoned(node)) || Math.min(lowMs, youngestMs) >= watch.shrinkAfterMs;
   });
+  const stayingOn = stayingFinder(loads);
   const blockerOf = (node: SwarmNode): string | undefined => {
     if (isSeenWithData(node)) return "it holds data";
     if (plainContainersOn(node)) return `it runs standalone containers (${plainContainersOn(node)})`;
     const needy = short.find((one) => !one.isGlobal && suits(one, node));
     if (needy) return `the service ${needy.name} is short of replicas, and could run there`;
-    const others = bins().filter((bin) => bin.node !== node);
-    const staying = (placed.get(node.id) ?? [])
-      .flatMap(({ serviceId }) => services.find(({ id }) => id === serviceId) ?? [])
-      .find((service) => !service.isGlobal && !(service.isReplicated && place(service, others, services)));
+    const staying = stayingOn(node.id, tasksOn(node.id));
     if (staying)
       return staying.isReplicated
         ? `its tasks of ${staying.name} fit on no other node`
@@ -144,23 +139,12 @@ export function lowKey({ id }: SwarmNode): string {
 }
 
 /** Tasks of global services do not count: they go with their node. */
-function reservedShare({ resources }: SwarmNode, tasks: Bin["tasks"], all: readonly SwarmService[]): number {
-  const services = all.filter(({ isGlobal }) => !isGlobal);
+function reservedShare({ resources }: SwarmNode, tasks: readonly SwarmService[]): number {
   const share = (kind: keyof Resources): number => {
-    const used = tasks.reduce(
-      (sum, { serviceId }) => sum + (services.find(({ id }) => id === serviceId)?.reserves[kind] ?? 0),
-      0,
-    );
+    const used = tasks.reduce((sum, { isGlobal, reserves }) => sum + (isGlobal ? 0 : reserves[kind]), 0);
     return used === 0 ? 0 : used / (resources?.[kind] ?? 0);
   };
   return Math.max(share("nanoCpus"), share("memoryBytes"));
-}
-
-/** Puts one task of a service on the first node with room for it, and tells whether there is one. */
-function place(service: SwarmService, bins: readonly Bin[], services: readonly SwarmService[]): boolean {
-  const bin = bins.find(({ node, tasks }) => suits(service, node) && roomOn(node, service, { services, tasks }) > 0);
-  bin?.tasks.push({ nodeId: bin.node.id, serviceId: service.id });
-  return bin !== undefined;
 }
 
 interface Demand {
@@ -168,58 +152,55 @@ interface Demand {
   /** The service of each task that waits. */
   readonly waiting: readonly SwarmService[];
   readonly workload: Workload;
-  readonly bins: Bin[];
+  readonly loads: readonly NodeLoad[];
 }
 
-function grow(situation: Situation, { watched, waiting, workload, bins }: Demand): Scaling {
+function grow(situation: Situation, { watched, waiting, workload, loads }: Demand): Scaling {
   if (waiting.length === 0) return { alerts: [] };
   const { spec, observed } = situation;
-  const stranded = strandedIn({ ...workload, nodes: observed.nodes ?? [] });
+  const stranded = new Map(strandedIn({ ...workload, nodes: observed.nodes ?? [] }).map((one) => [one.service, one]));
   const { services, history } = workload;
   // A group whose machines are on their way, or do not come, gets no more.
   const coming = watched.filter(
     (one) => ["gone", "unjoined", "unclear"].includes(one.state) && !hasLeft(one, situation) && !one.desired.host,
   );
   const stalled = new Set(coming.map(({ desired }) => desired.group));
-  const modelOf = (desired: NodeSpec): Bin => {
-    const like = watched.find(
-      (one) => one.desired.group === desired.group && one.desired.size === desired.size && one.node?.resources,
-    );
-    const resources = like?.node?.resources;
+  const kindOf = ({ group, size }: Pick<NodeSpec, "group" | "size">): string => JSON.stringify([group, size]);
+  const alike = Map.groupBy(
+    watched.filter(({ node }) => node?.resources),
+    ({ desired }) => kindOf(desired),
+  );
+  const globals = services.filter(({ isGlobal }) => isGlobal);
+  const modelOf = (desired: NodeSpec): NodeLoad => {
+    const resources = alike.get(kindOf(desired))?.[0]?.node?.resources;
     const node = { ...nodeToBe(desired), ...(resources && { resources }) };
-    const everywhere = services.filter(
-      ({ isGlobal, constraints }) => isGlobal && constraints.every((one) => fits(one, node)),
-    );
-    return { node, tasks: everywhere.map(({ id }) => ({ nodeId: node.id, serviceId: id })) };
+    const everywhere = globals.filter(({ constraints }) => constraints.every((one) => fits(one, node)));
+    return new NodeLoad(node, everywhere);
   };
-  const free = (spec.extras ?? []).filter(isNodeSpec).map((desired) => ({ desired, bin: modelOf(desired) }));
-  const open = new Set(bins.map(({ node }) => node.id));
-  const runs = (id: string, nodeId: string) =>
-    history.some((one) => one.serviceId === id && one.nodeId === nodeId && one.state === "running");
-  const isRejected = ({ id }: SwarmService) =>
-    history.some(
-      ({ serviceId, nodeId, state }) =>
-        serviceId === id && state === "rejected" && open.has(nodeId) && !runs(id, nodeId),
-    );
+  const free = (spec.extras ?? []).filter(isNodeSpec).map((desired) => ({ desired, load: modelOf(desired) }));
+  const rejected = rejectedOn(new Set(loads.map(({ node }) => node.id)), history);
   const room = spec.limits.maxMachines - observed.machines.filter(({ machine }) => machine).length;
-  const added: NodeSpec[] = [];
+  const added = new Set<NodeSpec>();
+  const filled = loads.map((load) => load.copy());
+  const nodeFor = firstFit(() => filled, accepts);
+  const extraFor = firstFit(
+    () => free,
+    ({ desired, load }, service) => !added.has(desired) && accepts(load, service),
+  );
   const alerts = new Map<string, string>();
   for (const service of waiting) {
     const refuse = (why: string) =>
       void alerts.set(`growth ${service.name}`, `no machine is added for ${service.name}: ${why}`);
-    const away = stranded.find((one) => one.service === service);
+    const away = stranded.get(service);
     if (away) refuse(strandedText(away));
-    else if (isRejected(service)) refuse("available nodes reject its tasks; belt ps shows why");
-    else if (!place(service, bins, services)) {
-      const next = free.find(
-        ({ desired, bin }) => !added.includes(desired) && place(service, [{ ...bin, tasks: [...bin.tasks] }], services),
-      );
+    else if (rejected.has(service.id)) refuse("available nodes reject its tasks; belt ps shows why");
+    else if (!nodeFor(service)?.add(service)) {
+      const next = extraFor(service);
       if (!next) refuse("no unused extra machine in the cluster file could run its tasks");
-      else if (added.length >= room) refuse("limits.maxMachines is reached");
+      else if (added.size >= room) refuse("limits.maxMachines is reached");
       else if (!stalled.has(next.desired.group)) {
-        place(service, [next.bin], services);
-        bins.push(next.bin);
-        added.push(next.desired);
+        filled.push(next.load.add(service));
+        added.add(next.desired);
       }
     }
   }
@@ -228,10 +209,17 @@ function grow(situation: Situation, { watched, waiting, workload, bins }: Demand
   const repair =
     desired && ({ desired, more, machine: undefined, node: undefined, state: "gone", action: "add", reason } as const);
   // What this growth leaves waiting is judged after it.
-  const told = [...alerts].filter(
-    ([key]) => !repair || stranded.some(({ service }) => key === `growth ${service.name}`),
-  );
+  const ofStranded = new Set(stranded.keys().map(({ name }) => `growth ${name}`));
+  const told = [...alerts].filter(([key]) => !repair || ofStranded.has(key));
   return { alerts: told, ...(repair && { repair }) };
+}
+
+/** The ids of the services of which one of these nodes has rejected a task, and runs none. */
+function rejectedOn(nodeIds: ReadonlySet<string>, history: Workload["history"]): ReadonlySet<string> {
+  const pairOf = ({ serviceId, nodeId }: TaskDetails): string => `${serviceId} ${nodeId}`;
+  const running = new Set(history.filter(({ state }) => state === "running").map(pairOf));
+  const rejected = history.filter(({ state, nodeId }) => state === "rejected" && nodeIds.has(nodeId));
+  return new Set(rejected.flatMap((task) => (running.has(pairOf(task)) ? [] : task.serviceId)));
 }
 
 /** Cuts a growth down to the machines that the price limit covers. */

@@ -1,7 +1,8 @@
 import type { NodeId } from "../../util/names.ts";
 import { visibleLine } from "../../util/text/visible.ts";
-import type { Mount, Resources, SwarmService, SwarmTask } from "../engine.ts";
+import type { Mount, SwarmService, SwarmTask } from "../engine.ts";
 import { awaitedMachines, machineNameOf } from "../machine-name.ts";
+import { NodeLoad } from "./node-load.ts";
 import { tasksOnNode } from "./on-node.ts";
 import { isOpen, type Placement, type PlacementNode, suits } from "./placement.ts";
 import { hasPlatform } from "./platforms.ts";
@@ -170,29 +171,22 @@ export function roomFinder(
   };
 }
 
-/** How many more tasks of a service a node accepts, with its ports, its maximum per node and its reservations in mind. */
+/** {@link NodeLoad.roomFor} for a single question. */
 export function roomOn(
-  { id: nodeId, resources }: PlacementNode,
-  { id, maxPerNode, hostPorts, reserves }: SwarmService,
+  node: PlacementNode,
+  service: SwarmService,
   {
     services,
     tasks,
   }: Pick<SwarmWork, "services"> & { readonly tasks: readonly Pick<SwarmTask, "nodeId" | "serviceId">[] },
 ): number {
   const there = Map.groupBy(
-    tasks.filter((task) => task.nodeId === nodeId),
+    tasks.filter((task) => task.nodeId === node.id),
     ({ serviceId }) => serviceId,
   );
-  const others = services.filter((one) => there.has(one.id));
-  const isTaken = others.some((one) => one.hostPorts.some((port) => hostPorts.includes(port)));
-  const free = (kind: keyof Resources): number => {
-    if (!resources || reserves[kind] === 0) return Number.POSITIVE_INFINITY;
-    const used = others.reduce((sum, one) => sum + one.reserves[kind] * (there.get(one.id)?.length ?? 0), 0);
-    return Math.floor((resources[kind] - used) / reserves[kind]);
-  };
-  const most = (maxPerNode || Number.POSITIVE_INFINITY) - (there.get(id)?.length ?? 0);
-  const ports = hostPorts.length === 0 ? Number.POSITIVE_INFINITY : isTaken ? 0 : 1;
-  return Math.max(0, Math.min(most, ports, free("nanoCpus"), free("memoryBytes")));
+  const load = new NodeLoad(node);
+  for (const one of services) if (there.has(one.id)) load.add(one, there.get(one.id)?.length);
+  return load.roomFor(service);
 }
 
 /** Whether an update that is not beltkit's runs, or has failed and waits for its owner. Any write would restart that update. */
