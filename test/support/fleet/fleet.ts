@@ -1,6 +1,7 @@
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { type Duplex, duplexPair } from "node:stream";
 import { text } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
 import type { Connect, ExecResult } from "../../../src/ssh/connection.ts";
 import { generateKeyPair } from "../../../src/ssh/keys.ts";
 import type { Clock } from "../../../src/util/async/clock.ts";
@@ -9,10 +10,10 @@ import type { CloudHosts } from "../clouds/hosts.ts";
 import { paperHosts } from "../clouds/paper-hosts.ts";
 import { advance } from "../swarm/advance.ts";
 import { type Call, mustBeLed, Refused, read, write } from "../swarm/api.ts";
-import type { Host, Simulation } from "../swarm/state.ts";
+import type { Host, Simulation, Task } from "../swarm/state.ts";
 import { run } from "../world/host.ts";
 import { changeWorld, dropWorld, keepWorld } from "../world/state.ts";
-import { withTaskDetails, withTasks } from "./tasks.ts";
+import { withHistory, withTaskDetails } from "./tasks.ts";
 
 /** One machine of a fleet. */
 export interface FleetHost {
@@ -55,14 +56,18 @@ const plugins = Array.from({ length: 17 }, (_, index) => ({ Type: "Network", Nam
  */
 export class Fleet {
   counts: Counts = noCounts();
-  /** Is told of each command and each request, for a peer that replays them. */
-  onCall: (host: FleetHost, call: { readonly method: string; readonly path: string; readonly body: string }) => void =
-    () => {};
+  /** Is told of each command and each request, for a peer that replays them. A request waits for what this returns. */
+  onCall: (
+    host: FleetHost,
+    call: { readonly method: string; readonly path: string; readonly body: string },
+  ) => unknown = () => {};
   readonly #clock: Clock;
   readonly #paper = paperHosts();
   readonly #byAddress = new Map<string, FleetHost>();
   readonly #machines: Record<string, Host> = {};
   #swarms: Simulation["swarms"] = {};
+  /** The ended tasks that each swarm began with. They are only listed: in its steps, they would hold up every answer. */
+  readonly #history = new Map<string, readonly Task[]>();
   #nowMs: number;
   #joins = 0;
   readonly #hostOf = new WeakMap<object, FleetHost>();
@@ -124,11 +129,14 @@ export class Fleet {
     return counts;
   }
 
-  /** Makes so many tasks run, evenly on its workers, in services of a hundred; they replace all that ran. */
+  /** Makes so many tasks run, evenly on its workers, in services of a hundred and with a full history; they replace all that ran. */
   deploy(tasks: number): void {
     this.#advance();
-    const swarms = Object.entries(this.#swarms).map(([id, swarm]) => [id, withTasks(swarm, tasks, this.#nowMs)]);
-    this.#swarms = Object.fromEntries(swarms);
+    for (const [id, before] of Object.entries(this.#swarms)) {
+      const { swarm, history } = withHistory(before, tasks, this.#nowMs);
+      this.#swarms = { ...this.#swarms, [id]: swarm };
+      this.#history.set(id, history);
+    }
   }
 
   /** Makes the leader step down. */
@@ -210,12 +218,13 @@ export class Fleet {
     const { method = "GET", url = "/" } = request;
     const { pathname, searchParams: query } = new URL(url, "http://engine");
     const path = pathname.replace(/^\/v[\d.]+/, "");
-    this.onCall(host, { method, path: url, body });
+    await this.onCall(host, { method, path: url, body });
     let [status, reply] = [200, ""];
+    let tasks: readonly unknown[] | undefined;
     try {
-      reply = JSON.stringify(
-        this.#answer({ name: host.name, method, path, query, body: body && JSON.parse(body) }) ?? null,
-      );
+      const found = this.#answer({ name: host.name, method, path, query, body: body && JSON.parse(body) });
+      if (path === "/tasks" && Object(found).length > 0) tasks = Object(found);
+      else reply = JSON.stringify(found ?? null);
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
       [status, reply] = [error.status, JSON.stringify({ message: error.message })];
@@ -225,7 +234,28 @@ export class Fleet {
     this.counts.bytes += body.length + reply.length;
     const { local } = this.#machines[host.name] ?? {};
     const swarm = local?.state === "active" ? `active/${local.isManager ? "manager" : "worker"}` : "inactive";
-    response.writeHead(status, { "content-type": "application/json", "api-version": "1.45", swarm }).end(reply);
+    response.writeHead(status, { "content-type": "application/json", "api-version": "1.45", swarm });
+    if (tasks)
+      await pipeline(this.#piecesOf(tasks), response).catch(() => {}); // belt may hang up
+    else response.end(reply);
+  }
+
+  /** A large swarm's list of tasks is too long for one string. */
+  *#piecesOf(tasks: readonly unknown[]): Iterable<string> {
+    for (let from = 0; from < tasks.length; from += 1000) {
+      const items = JSON.stringify(tasks.slice(from, from + 1000).map(withTaskDetails)).slice(1, -1);
+      this.counts.bytes += items.length;
+      yield `${from === 0 ? "[" : ","}${items}`;
+    }
+    yield "]";
+  }
+
+  #swarmsWithHistory(): Simulation["swarms"] {
+    const swarms = Object.entries(this.#swarms).map(([id, swarm]) => {
+      const ended = (this.#history.get(id) ?? []).filter(({ serviceId }) => swarm.services?.[serviceId]);
+      return [id, { ...swarm, tasks: ended.concat(swarm.tasks ?? []) }];
+    });
+    return Object.fromEntries(swarms);
   }
 
   #answer(call: Call): unknown {
@@ -239,8 +269,7 @@ export class Fleet {
     if (/^\/images\/.+\/json$/.test(path)) return { Id: "sha256:".padEnd(71, "0") };
     if (path === "/volumes") return { Volumes: [] };
     if (method === "GET") {
-      const found = read(view, call);
-      if (path === "/tasks") return Object(found).map(withTaskDetails);
+      const found = read(path === "/tasks" ? { ...view, swarms: this.#swarmsWithHistory() } : view, call);
       if (!path.startsWith("/nodes")) return found;
       return Array.isArray(found) ? found.map(withDetails) : withDetails(found);
     }

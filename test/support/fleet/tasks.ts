@@ -1,4 +1,4 @@
-import type { Service, Swarm } from "../swarm/state.ts";
+import type { Service, Swarm, Task } from "../swarm/state.ts";
 import { deployed } from "../swarm/workload.ts";
 
 const replicas = 100;
@@ -19,6 +19,26 @@ export function withTasks(swarm: Swarm, tasks: number, nowMs: number): Swarm {
     serviceOf(`service${index + 1}`, `stack${Math.floor(index / servicesInStack) + 1}`),
   ]);
   return deployed(swarm, all, Object.fromEntries(services), nowMs);
+}
+
+/** Docker keeps five tasks of a slot by default, including the one that runs. */
+const endedInSlot = 4;
+
+/** {@link withTasks}, and the tasks that updates have replaced in their slots on other nodes, the oldest first. */
+export function withHistory(before: Swarm, tasks: number, nowMs: number): { swarm: Swarm; history: readonly Task[] } {
+  const { taskCount = 0 } = before;
+  const swarm = withTasks({ ...before, taskCount: taskCount + endedInSlot * tasks }, tasks, nowMs);
+  const history = Array.from(
+    { length: endedInSlot * tasks },
+    (_, index): Task => ({
+      ...swarm.tasks[index % tasks],
+      id: `task-${taskCount + index + 1}`,
+      nodeId: swarm.tasks[(index + 1 + Math.floor(index / tasks)) % tasks].nodeId,
+      desired: "shutdown",
+      state: "shutdown",
+    }),
+  );
+  return { swarm, history };
 }
 
 function serviceOf(Name: string, stack: string): Service {
