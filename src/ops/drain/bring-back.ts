@@ -11,7 +11,8 @@ import { fits, isOpen } from "../../swarm/tasks/placement.ts";
 import { forcingSpec, keepingPrevious } from "../../swarm/tasks/temporary-spec.ts";
 import { poll } from "../../util/async/wait.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
-import { changeEndings, lastTasks, noteEndings } from "./note-endings.ts";
+import { areFewOf } from "./follow-work.ts";
+import { changeEndings, lastTasks, mayNeedNote, noteEndings } from "./note-endings.ts";
 import { rewriteAll } from "./service-specs.ts";
 
 /** How long the managers may take to hear what became of a node's tasks, and to create new ones. */
@@ -29,6 +30,10 @@ export async function noteRunning(
   { manager, nodes }: AtNodes,
   signal: AbortSignal,
 ): Promise<void> {
+  if (nodes.length > 0 && areFewOf(context, nodes.length)) {
+    const there = await manager.tasks.historyOf({ nodes: nodes.map(({ id }) => id) }, signal);
+    if (!there.some(mayNeedNote)) return;
+  }
   await noteEndings(context, { manager, stopping: nodes, machines: () => observe(context, true, signal) }, signal);
 }
 

@@ -39,7 +39,7 @@ import type { NodeId } from "../../util/names.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { type Holds, releaseServices } from "./held-services.ts";
-import { readWorkload } from "./move-tasks.ts";
+import { readWorkload, readWorkloadOf } from "./move-tasks.ts";
 import { isStillEmpty } from "./stopped-empty.ts";
 
 /** How many volumes and bind mounts of one machine a refusal names. */
@@ -269,7 +269,8 @@ export async function guardMove(
   consent: Consent,
   signal: AbortSignal,
 ): Promise<TaskData> {
-  const work = await readWorkload(context, manager, signal);
+  const leaving = new Set(nodes.map(({ id }) => id));
+  const work = await readWorkloadOf(context, { manager, leaving, ignoresRoom: true }, signal);
   const isAllowed = allows(context, consent);
   const risks = await risksOn(context, { work, nodes, returns, removes, measures: !isAllowed }, signal);
   if (!isAllowed && !returns) await refusePaused({ manager, nodes }, work, signal);

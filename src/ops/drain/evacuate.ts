@@ -21,7 +21,7 @@ import { bringBackOn, noteRunning } from "./bring-back.ts";
 import { type DataForecast, forecastData, guardMove, withDataOn } from "./data-guard.ts";
 import { untilIdle, untilMigrated } from "./drain.ts";
 import { drainedByHand } from "./empty.ts";
-import { changeEach, evacuate, readWorkload } from "./move-tasks.ts";
+import { changeEach, evacuate, readWorkloadOf } from "./move-tasks.ts";
 
 /** How many nodes are watched at a time while their last tasks stop. */
 const maxAtOnce = 8;
@@ -97,12 +97,13 @@ export async function planEvacuation(
   requireNodes(observed);
   const targets = pickViews(names, observed.machines);
   const nodes = targets.map(nodeOf);
-  const work = await workOf(context, observed, signal);
+  const leaving = new Set(nodes.map(({ id }) => id));
+  const work = await workOf(context, observed, leaving, signal);
   const [forecast, known] = await Promise.all([
     forecastData(context, { observed, targets, known: work }, signal),
     withDataOn(context, { work, nodes }, signal),
   ]);
-  return { ...movesFrom(known, new Set(nodes.map(({ id }) => id))), ...forecast };
+  return { ...movesFrom(known, leaving), ...forecast };
 }
 
 /** The guard's verdict on machines that leave the swarm, or are out of it already. Changes nothing. */
@@ -115,12 +116,18 @@ export async function judgeLeaving(
   const report = judgeChange("demote", targets, observed);
   const leaving = new Set(targets.flatMap(({ node }) => node?.id ?? []));
   if (report.verdict === "refused" || leaving.size === 0) return report;
-  const { isOutage } = movesFrom(await workOf(context, observed, signal), leaving);
+  const { isOutage } = movesFrom(await workOf(context, observed, leaving, signal), leaving);
   return isOutage ? withOutage(report, stopsAll) : report;
 }
 
-async function workOf(context: LiveCluster, observed: Observed, signal: AbortSignal): Promise<SwarmWork> {
-  return await readWorkload(context, await managerAmong(context, machinesIn(observed), "", signal), signal);
+async function workOf(
+  context: LiveCluster,
+  observed: Observed,
+  leaving: ReadonlySet<string>,
+  signal: AbortSignal,
+): Promise<SwarmWork> {
+  const manager = await managerAmong(context, machinesIn(observed), "", signal);
+  return await readWorkloadOf(context, { manager, leaving }, signal);
 }
 
 function movesFrom(work: SwarmWork, leaving: ReadonlySet<string>): Omit<EvacuationPlan, keyof DataForecast> {

@@ -1,28 +1,49 @@
-import type { Engine, SwarmTask } from "../../swarm/engine.ts";
+import type { LiveCluster } from "../../core/context.ts";
+import type { Engine, SwarmService, SwarmTask } from "../../swarm/engine.ts";
+import { competesForRoom } from "../../swarm/tasks/moves.ts";
 
 /** Up to this many tasks, one list of all is cheaper than two with filters. */
 const fewTasks = 1000;
 
+/** Whether so many nodes are too small a part of the cluster to list all tasks for them: finding theirs first takes a round trip. */
+export function areFewOf({ spec }: Pick<LiveCluster, "spec">, nodes: number): boolean {
+  return nodes < spec.machines.length / 8;
+}
+
+/** Nodes that are being left. */
+export interface Followed {
+  readonly leaving: ReadonlySet<string>;
+  /** Set if the caller does not ask whether other nodes have room for their tasks. */
+  readonly ignoresRoom?: boolean;
+}
+
 /**
- * Reads the tasks again and again while nodes are being left. The first reading has all. In a large swarm, later ones renew only the
- * services that had tasks on these nodes, until a task of another service arrives there.
+ * Reads, again and again, the tasks of the services that had some on these nodes. In a large swarm, those of other services are only
+ * read if they decide where there is room, or if one arrives on the nodes, and are not renewed.
  */
 export function followTasks(
+  context: Pick<LiveCluster, "spec">,
   { tasks }: Pick<Engine, "tasks">,
-  leaving: ReadonlySet<string>,
-): (signal: AbortSignal) => Promise<readonly SwarmTask[]> {
+  { leaving, ignoresRoom }: Followed,
+): (services: Promise<readonly SwarmService[]>, signal: AbortSignal) => Promise<readonly SwarmTask[]> {
   const followed = new Set<string>();
-  let others: readonly SwarmTask[] = [];
-  return async (signal) => {
-    if (others.length > fewTasks) {
-      const [own, there] = await Promise.all([
-        tasks.listOf({ services: [...followed] }, signal),
-        tasks.listOf({ nodes: [...leaving] }, signal),
-      ]);
-      if (there.every(({ serviceId }) => followed.has(serviceId))) return [...others, ...own];
+  const follow = (some: readonly SwarmTask[]): void => {
+    for (const { nodeId, serviceId } of some) if (leaving.has(nodeId)) followed.add(serviceId);
+  };
+  let others: readonly SwarmTask[] | undefined;
+  return async (services, signal) => {
+    const listThere = () => tasks.listOf({ nodes: [...leaving] }, signal);
+    const needsAll = async (): Promise<boolean> => {
+      if (followed.size === 0) follow(await listThere());
+      return !ignoresRoom && (await services).some((one) => followed.has(one.id) && competesForRoom(one));
+    };
+    if (others ? others.length > fewTasks : areFewOf(context, leaving.size) && !(await needsAll())) {
+      if (!others && followed.size === 0) return [];
+      const [own, there] = await Promise.all([tasks.listOf({ services: [...followed] }, signal), listThere()]);
+      if (there.every(({ serviceId }) => followed.has(serviceId))) return [...(others ?? []), ...own];
     }
     const all = await tasks.list(undefined, signal);
-    for (const { nodeId, serviceId } of all) if (leaving.has(nodeId)) followed.add(serviceId);
+    follow(all);
     others = all.filter(({ serviceId }) => !followed.has(serviceId));
     return all;
   };

@@ -17,7 +17,7 @@ import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { bringBack } from "./bring-back.ts";
-import { followTasks } from "./follow-work.ts";
+import { type Followed, followTasks } from "./follow-work.ts";
 import { releaseReturned } from "./held-services.ts";
 import {
   beginMs,
@@ -38,6 +38,8 @@ const overdueMs = 5_000;
 
 /** For how many services an error gives the reason why their tasks did not move. */
 const mostExplained = 10;
+
+type Mover = Recorder & Pick<LiveCluster, "spec">;
 
 /** The nodes to evacuate, and a manager to ask. */
 export interface Evacuation {
@@ -66,7 +68,7 @@ export interface Evacuation {
  *
  * @throws BeltError `timeout` if new tasks do not start: then their old ones run on, and the nodes are as before.
  */
-export async function evacuate(context: Recorder, evacuation: Evacuation, signal: AbortSignal): Promise<void> {
+export async function evacuate(context: Mover, evacuation: Evacuation, signal: AbortSignal): Promise<void> {
   const { manager, force, deadlineMs = startDeadlineMs, reason } = evacuation;
   const takeOut = async (movesTasks: boolean) =>
     reason && (await trafficOf(context)?.takeOut({ of: evacuation.nodes, reason, force, movesTasks }, signal));
@@ -182,7 +184,7 @@ export async function reopen(
 
 /** Sends services away from the nodes until no task is left there that could start elsewhere first. */
 async function moveTasks(
-  context: Recorder,
+  context: Mover,
   evacuation: Evacuation & { readonly deadlineMs: number },
   signal: AbortSignal,
 ): Promise<void> {
@@ -196,7 +198,7 @@ async function moveTasks(
   let first: SwarmWork | undefined;
   let work: SwarmWork;
   let byService = new Map<string, SwarmTask[]>();
-  const readTasks = followTasks(manager, leaving);
+  const readTasks = followTasks(context, manager, { leaving });
   let moving: readonly SwarmService[] = [];
   const failure = (services: readonly SwarmService[], what: string) =>
     notStarted(evacuation, { before: first ?? work, now: work, services, what }, signal);
@@ -266,7 +268,16 @@ export async function readWorkload(
   manager: Evacuation["manager"],
   signal: AbortSignal,
 ): Promise<NodesWork> {
-  return await readWork(context, { manager, readTasks: (inner) => manager.tasks.list(undefined, inner) }, signal);
+  return await readWork(context, { manager, readTasks: (_, inner) => manager.tasks.list(undefined, inner) }, signal);
+}
+
+/** {@link readWorkload} for a question about leaving nodes: tasks that have no bearing on theirs may be missing. */
+export async function readWorkloadOf(
+  context: Pick<Mover, "deps" | "spec">,
+  { manager, ...followed }: Pick<Evacuation, "manager"> & Followed,
+  signal: AbortSignal,
+): Promise<NodesWork> {
+  return await readWork(context, { manager, readTasks: followTasks(context, manager, followed) }, signal);
 }
 
 type NodesWork = Omit<SwarmWork, "nodes"> & { readonly nodes: readonly SwarmNode[] };
@@ -277,11 +288,8 @@ async function readWork(
   signal: AbortSignal,
 ): Promise<NodesWork> {
   const read = async () => {
-    const [services, tasks, nodes] = await Promise.all([
-      manager.services.list(signal),
-      readTasks(signal),
-      manager.nodes.list(signal),
-    ]);
+    const listed = manager.services.list(signal);
+    const [services, tasks, nodes] = await Promise.all([listed, readTasks(listed, signal), manager.nodes.list(signal)]);
     return { services, tasks, nodes };
   };
   return await whenNodesKnown(context, read, ({ nodes }) => nodes, signal);
@@ -313,8 +321,9 @@ async function notStarted(
   const leaving = new Set(nodes.map(({ id }) => id));
   const there = ({ tasks }: SwarmWork): number =>
     tasks.filter(({ nodeId, isEnding }) => !isEnding && leaving.has(nodeId)).length;
-  const running = before.tasks.filter(({ state, isEnding }) => state === "running" && !isEnding);
-  const ran = [...Map.groupBy(running, ({ serviceId }) => serviceId)].map(([id, own]) => [id, own.length] as const);
+  const read = Map.groupBy(before.tasks, ({ serviceId }) => serviceId);
+  const runs = ({ state, isEnding }: SwarmTask): boolean => state === "running" && !isEnding;
+  const ran = before.services.map(({ id, running }) => [id, read.get(id)?.filter(runs).length ?? running] as const);
   const lacks = lackingSince(new Map(ran), judgeAll(await readEvidence(manager, signal)));
   const intact =
     there(now) < there(before)

@@ -55,6 +55,11 @@ export async function noteEndings(context: EngineContext, noting: Noting, signal
   }
 }
 
+/** Whether {@link noteEndings} may note a task, as far as the task alone tells. */
+export function mayNeedNote({ mayBeLast, state, jobIteration }: TaskDetails): boolean {
+  return mayBeLast || state === "complete" || jobIteration !== undefined;
+}
+
 /** The newest task of each slot: no verdict depends on how the others ended. */
 export function lastTasks(oldestFirst: readonly TaskDetails[]): readonly TaskDetails[] {
   return [...new Map(oldestFirst.map((task) => [`${task.serviceId} ${slotOf(task)}`, task])).values()];

@@ -7,6 +7,7 @@ import { querySwarm } from "../../core/observe/query-swarm.ts";
 import { type Departure, type Shortage, shortagesOf } from "../../swarm/tasks/moves.ts";
 import type { PlacementNode } from "../../swarm/tasks/placement.ts";
 import { type Leaving, withDataOn } from "./data-guard.ts";
+import { followTasks } from "./follow-work.ts";
 
 /** Machines that are about to lose their tasks, and those that join first. */
 export interface LeavingAndComing extends Leaving {
@@ -30,8 +31,10 @@ export async function serviceShortages(
   const answer = await querySwarm(context, machinesIn(observed), signal);
   if (answer.kind === "none") return [];
   const managers = managersVia(context, answer);
-  const [services, tasks] = await Promise.all([managers.services.list(signal), managers.tasks.list(undefined, signal)]);
   const later = new Map(changed.map((node) => [node.id, node]));
+  const readTasks = followTasks(context, managers, { leaving: new Set([...leaving, ...later.keys()]) });
+  const listed = managers.services.list(signal);
+  const [services, tasks] = await Promise.all([listed, readTasks(listed, signal)]);
   const nodes = [
     ...answer.nodes.map((node) => later.get(node.id) ?? node),
     ...joining.filter(isNodeSpec).map((machine) => nodeToBe(machine, answer.nodes)),

@@ -1,4 +1,4 @@
-import type { SwarmTask } from "../engine.ts";
+import type { SwarmService, SwarmTask } from "../engine.ts";
 import { demandOf, type Moving, movingIn, movingOf, roomFinder, type SwarmWork } from "./moving.ts";
 import { fits } from "./placement.ts";
 
@@ -87,6 +87,11 @@ export function shortagesOf(
   });
 }
 
+/** Whether it depends on the tasks of other services where those of this one can move. */
+export function competesForRoom({ isReplicated, reserves, hostPorts }: SwarmService): boolean {
+  return isReplicated && reserves.nanoCpus + reserves.memoryBytes + hostPorts.length > 0;
+}
+
 /** Says of a service how many replicas it keeps, if the remaining nodes lack room for some. */
 type Crowding = (one: Moving) => string | undefined;
 
@@ -95,10 +100,7 @@ function crowdingIn({ services, tasks }: SwarmWork, all: readonly Moving[]): Cro
   const staying: readonly Pick<SwarmTask, "nodeId" | "serviceId">[] = tasks.filter(
     (task) => !task.isEnding && !going.has(task),
   );
-  const rivals = all.filter(
-    ({ service: { isReplicated, reserves, hostPorts } }) =>
-      isReplicated && reserves.nanoCpus + reserves.memoryBytes + hostPorts.length > 0,
-  );
+  const rivals = all.filter(({ service }) => competesForRoom(service));
   /** Spreads the tasks of one service after another, and counts for each those that find no node. */
   const unplaced = (order: readonly Moving[]): readonly number[] => {
     const placed = Map.groupBy(staying, ({ nodeId }) => nodeId);

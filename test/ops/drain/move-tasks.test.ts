@@ -32,7 +32,11 @@ async function scene(settings = {}) {
     const drain = async (): Promise<void> => {
       if (!only) await changeEach({ deps, journal }, { manager, nodes: wanted }, drainedByHand, signal);
     };
-    await evacuate({ deps, journal }, { manager, nodes: wanted, force, drain, ...(only ? { only } : {}) }, signal);
+    await evacuate(
+      { deps, journal, spec: { machines: swarm.state.nodes } },
+      { manager, nodes: wanted, force, drain, ...(only ? { only } : {}) },
+      signal,
+    );
   };
   const services = () => Object.values(swarm.state.services);
   const specs = (): readonly unknown[] => services().map(({ spec }) => spec);
