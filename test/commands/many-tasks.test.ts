@@ -30,3 +30,40 @@ it("evacuate lists all tasks only for its verdict: once before the drain", async
   const before = calls.slice(0, calls.indexOf("drain"));
   expect(before.filter((path) => path.includes("/tasks") && !/"(node|service)"/.test(path))).toHaveLength(1);
 });
+
+/** What `status` says of the services if lists take so many virtual seconds, and the managers hang some seconds into that. */
+async function statusWith(listS: number, hangsAfterS = Number.POSITIVE_INFINITY) {
+  const { clock } = rig.network;
+  const over = new AbortController();
+  let fromMs = Number.POSITIVE_INFINITY;
+  let held = 0;
+  rig.network.watch({ waiting: () => held });
+  rig.fleet.onCall = async (_, { path }) => {
+    const isList = /\/(services|tasks)\b/.test(path);
+    if (isList) fromMs = Math.min(fromMs, clock.elapsed());
+    if (!isList && clock.elapsed() - fromMs <= hangsAfterS * 1000) return;
+    held += 1;
+    await clock.sleep(listS * 1000, over.signal).catch(() => {});
+    held -= 1;
+  };
+  const { stdout, stderr } = await rig.belt("status", "--json").finally(() => over.abort());
+  const unknown = JSON.parse(stdout).conditions.find(({ code }) => code === "services.unknown");
+  return { unknown: JSON.stringify(unknown), stderr, waitedS: (clock.elapsed() - fromMs) / 1000 };
+}
+
+it.each([
+  [0, 4],
+  [5.5, 9],
+  [Number.POSITIVE_INFINITY, 60],
+])("status gives up on the lists of a manager that hangs after %d s within %d s", async (hangsAfterS, limitS) => {
+  const { unknown } = await statusWith(3600, hangsAfterS);
+  expect(unknown).toContain(`within ${limitS} s`);
+});
+
+it("status waits for the lists of a manager that shows that it works", async () => {
+  expect(await statusWith(18)).toEqual({
+    unknown: undefined,
+    stderr: expect.stringContaining("has yet to list the services"),
+    waitedS: 18,
+  });
+});

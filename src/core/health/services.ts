@@ -7,7 +7,6 @@ import { isShort, type Judged, unclearText, whyOverrun } from "../../swarm/tasks
 import { listingTimeMs } from "../../swarm/tasks/listing-time.ts";
 import { roomFixFor, whyNoNode } from "../../swarm/tasks/no-node.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
-import { withDeadline } from "../../util/async/deadline.ts";
 import { messageOf } from "../../util/errors.ts";
 import { belt, type Command, type Finding, problem, unknown, warning } from "../../util/finding.ts";
 import { visibleLine } from "../../util/text/visible.ts";
@@ -16,7 +15,8 @@ import { onMachines } from "../hosts/on-machines.ts";
 import { judgeServices } from "../observe/judge-services.ts";
 import { machinesIn, type Observed } from "../observe/observed.ts";
 import { readingDeadlineMs } from "../observe/query-swarm.ts";
-import { readOnce } from "../observe/shared-reads.ts";
+import { readOnce, sharesReads } from "../observe/shared-reads.ts";
+import { probing, whileAlive } from "../observe/while-alive.ts";
 import { lostDataLabel } from "../plan/owned-labels.ts";
 import { obstaclesOf, suspectsAmong } from "./obstacles.ts";
 
@@ -46,8 +46,13 @@ export async function servicesStatus(
       ms: readingDeadlineMs,
       what: `${by} did not list the services`,
       patienceMs: () => Math.max(readingDeadlineMs, timeoutMs, sessions.patienceMs([manager])) + listingTimeMs(count),
+      probe: async (inner: AbortSignal) => (await sessions.open(manager, timeoutMs, inner)).engine.swarm.inspect(inner),
     };
-    const [services, tasks] = await withDeadline(late, deps.clock, signal, async (inner) => {
+    // A report shows no notes, only the machines that it waits for.
+    const waiting = { machine: manager.name, owes: "list the services", until: deps.clock.now() + probing.ms };
+    const emit = () => deps.emit({ event: "waiting", at: deps.clock.now(), ...waiting });
+    const waiter = sharesReads(observed) ? { clock: deps.clock, emit } : deps;
+    const [services, tasks] = await whileAlive(waiter, late, signal, async (inner) => {
       const { engine } = await sessions.open(manager, timeoutMs, inner);
       const listing = readOnce(observed, "services", () => engine.services.list(inner)).then((listed) => {
         count = listed.reduce((sum, { desired }) => sum + desired, 0);
