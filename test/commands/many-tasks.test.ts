@@ -56,8 +56,9 @@ it.each([
   [5.5, 9],
   [Number.POSITIVE_INFINITY, 60],
 ])("status gives up on the lists of a manager that hangs after %d s within %d s", async (hangsAfterS, limitS) => {
-  const { unknown } = await statusWith(3600, hangsAfterS);
+  const { unknown, waitedS } = await statusWith(3600, hangsAfterS);
   expect(unknown).toContain(`within ${limitS} s`);
+  expect(waitedS).toBeLessThanOrEqual(limitS + 8);
 });
 
 it("status waits for the lists of a manager that shows that it works", async () => {

@@ -1,7 +1,9 @@
 import type { ClusterContext } from "../../core/context.ts";
 import { observedManagers } from "../../core/observe/manager-client.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
+import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { readOnce } from "../../core/observe/shared-reads.ts";
+import { whileAlive } from "../../core/observe/while-alive.ts";
 import { nodeName } from "../../core/plan/findings.ts";
 import { wasCordoned } from "../../core/plan/owned-labels.ts";
 import { type Interrupted, interruptedIn } from "../../core/run/interrupted.ts";
@@ -70,14 +72,28 @@ export async function unfinishedInSwarm(
 ): Promise<Unfinished> {
   const managers = await observedManagers(context, observed, signal);
   if (!managers || (await context.lock.place.read())?.owner === "alive") return { work: [] };
-  const [services, { moves }, configs] = await Promise.all([
-    readOnce(observed, "services", () => managers.services.list(signal)),
-    readOnce(observed, "volumes", () => readVolumeRecord(managers, signal)).catch((error: unknown) => {
-      if (!isBeltError(error, "state.damaged", "state.newer")) throw error;
-      return { moves: [] }; // the commands for volumes report that
-    }),
-    managers.configs.list(revisionLabel, signal),
-  ]);
+  const late = {
+    ms: 3 * readingDeadlineMs, // enough for another manager to take over
+    what: `${managers.name} did not list the services`,
+    patienceMs: () =>
+      3 *
+      context.sessions.patienceMs(
+        machinesIn(observed)
+          .values()
+          .filter(({ name }) => name === managers.name),
+      ),
+    probe: (inner: AbortSignal) => managers.swarm.inspect(inner),
+  };
+  const [services, { moves }, configs] = await whileAlive({ clock: context.deps.clock }, late, signal, (inner) =>
+    Promise.all([
+      readOnce(observed, "services", () => managers.services.list(inner)),
+      readOnce(observed, "volumes", () => readVolumeRecord(managers, inner)).catch((error: unknown) => {
+        if (!isBeltError(error, "state.damaged", "state.newer")) throw error;
+        return { moves: [] }; // the commands for volumes report that
+      }),
+      managers.configs.list(revisionLabel, inner),
+    ]),
+  );
   const work: UnfinishedWork[] = [];
   const leftovers = leftoversAmong(context, observed, services);
   if (leftovers) {
