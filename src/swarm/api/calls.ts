@@ -127,17 +127,23 @@ export class EngineCalls implements AsyncDisposable {
     return this.#read(call, () => readObject(answer, schema, parseExactly));
   }
 
-  /** Opens a reply that may be long or endless. Only the signal limits it, so the caller needs a deadline. */
-  async open(call: StreamCall, signal: AbortSignal): Promise<StreamReply> {
+  /**
+   * Opens a reply that may be long or endless. Only the signal limits it, so the caller needs a deadline. A call that `isCheap` to repeat
+   * does not wait for a negotiation.
+   */
+  async open(call: StreamCall & { readonly isCheap?: boolean }, signal: AbortSignal): Promise<StreamReply> {
     this.#guard(call);
-    const apiVersion = this.#apiVersion ?? (await this.#negotiate(signal));
-    const reply = await this.#http
-      .open({ ...call, path: `/v${apiVersion}${call.path}` }, signal)
-      .catch((cause: unknown) => {
-        if (signal.aborted || isBeltError(cause)) throw cause;
-        const message = `${this.name}: no answer to ${label(call)}: ${messageOf(cause)}`;
-        throw new BeltError("engine.unreachable", message, { hint: this.#lookThere, retryable: true, cause });
-      });
+    const isFirst = this.#apiVersion === undefined && call.isCheap;
+    const prefix = isFirst ? "" : `/v${this.#apiVersion ?? (await this.#negotiate(signal))}`;
+    const reply = await this.#http.open({ ...call, path: `${prefix}${call.path}` }, signal).catch((cause: unknown) => {
+      if (signal.aborted || isBeltError(cause)) throw cause;
+      const message = `${this.name}: no answer to ${label(call)}: ${messageOf(cause)}`;
+      throw new BeltError("engine.unreachable", message, { hint: this.#lookThere, retryable: true, cause });
+    });
+    if (isFirst && !isSupported(String(reply.headers["api-version"]))) {
+      reply.body.destroy();
+      return await this.open({ ...call, isCheap: false }, signal);
+    }
     if (reply.status < 300) return reply;
     let body = "";
     for await (const chunk of reply.body) {
@@ -302,6 +308,11 @@ export function negotiate(machine: string, ping: HttpReply): string {
       hint: `Docker Engine 20.10 (API ${oldestApiVersion}) or newer is needed.`,
     });
   return compareVersions(offered, newestApiVersion) < 0 ? offered : newestApiVersion;
+}
+
+function isSupported(version: string): boolean {
+  const isWithin = compareVersions(version, oldestApiVersion) >= 0 && compareVersions(version, newestApiVersion) <= 0;
+  return /^\d+\.\d+$/.test(version) && isWithin;
 }
 
 /** Compares two versions of two numbers each: negative, 0 or positive. */
