@@ -72,7 +72,8 @@ export function tasksOn(context: ClusterContext): Tasks {
     },
     async *logs(names, options, signal) {
       const { taskLogs } = await import("../ops/tasks/logs.ts");
-      yield* taskLogs(context, await swarm(signal, "some"), { ...options, names }, signal);
+      await context.vault.unlock();
+      yield* taskLogs(context, { ...options, names }, signal);
     },
     stats: async (names, signal) =>
       (await import("../ops/tasks/stats.ts")).taskStats(context, await swarm(signal, "some"), names, signal),

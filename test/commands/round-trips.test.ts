@@ -2,7 +2,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import path from "node:path";
 import { duplexPair } from "node:stream";
-import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import * as converting from "../../src/ops/stacks/compose/convert.ts";
 import { systemClock } from "../../src/util/async/clock.ts";
 import { groupsOf } from "../support/in-world.ts";
@@ -26,10 +26,28 @@ beforeAll(() => {
   return () => spy.mockRestore();
 });
 
-/** An engine in which every command of a container ends at once, with 0. */
+/** How many lines the log has at its next readings, before it has all three; and the engine's version. */
+const log = { lengths: [], version: "1.45" };
+
+function logFor({ pathname, searchParams }: URL): Buffer {
+  const tail = Number(searchParams.get("tail"));
+  const word = log.version === "1.45" || pathname.startsWith("/v1.") ? "line" : "unknown format";
+  const frames = [1, 2, 3]
+    .slice(0, tail === 1 ? undefined : log.lengths.shift())
+    .slice(-tail)
+    .filter((second) => second >= Number(searchParams.get("since")))
+    .map((second) => Buffer.from(`1970-01-01T00:00:0${second}.000000000Z ${word} ${second}\n`))
+    .flatMap((line) => [Buffer.of(1, 0, 0, 0, 0, 0, 0, line.length), line]);
+  return Buffer.concat(frames);
+}
+
+/** An engine in which every container has that log, and every command of a container ends at once, with 0. */
 const execs = createServer((request, response) => {
   request.resume();
-  response.writeHead(200, { "api-version": "1.45" }).end(JSON.stringify({ Id: "e", Running: false, ExitCode: 0 }));
+  const url = new URL(request.url, "http://localhost");
+  response
+    .writeHead(200, { "api-version": log.version })
+    .end(url.pathname.endsWith("/logs") ? logFor(url) : JSON.stringify({ Id: "e", Running: false, ExitCode: 0 }));
 }).on("upgrade", (_, stream) => stream.end("HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"));
 
 function withExecs(connect) {
@@ -45,20 +63,20 @@ function withExecs(connect) {
 }
 
 describe.each([
-  { managers: 1, workers: 2, services: 3, exec: 13 },
-  { managers: 3, workers: 5, services: 20, exec: 13 },
+  { managers: 1, workers: 2, services: 3, exec: 13, logs: 8 },
+  { managers: 3, workers: 5, services: 20, exec: 13, logs: 8 },
   // Beyond eight machines, a task's machine is dialed only once it is known.
-  { managers: 3, workers: 24, services: 20, exec: 17 },
+  { managers: 3, workers: 24, services: 20, exec: 17, logs: 14 },
   // Any user but root sends an engine four requests at a time.
-  { managers: 3, workers: 5, services: 20, exec: 13, sudo: { deploy: 13, up: 16 } },
-])("$managers+$workers machines with $services services", ({ managers, workers, services, exec, sudo }) => {
+  { managers: 3, workers: 5, services: 20, exec: 13, logs: 10, sudo: { deploy: 13, up: 16 } },
+])("$managers+$workers machines with $services services", ({ managers, workers, services, exec, logs, sudo }) => {
   let folder: Awaited<ReturnType<typeof temporaryFolder>>;
   let nowMs = Date.now();
 
   async function roundTrips(command, atMs = roundTripMs) {
     const clock = new JumpingClock(nowMs);
     const far = atDistance(clock, atMs);
-    const link = (connect) => far(command.startsWith("exec") ? withExecs(connect) : connect);
+    const link = (connect) => far(/^(exec|logs)/.test(command) ? withExecs(connect) : connect);
     const env = { PATH: process.env["PATH"] };
     const { code, output } = await runInProcess(folder.path, command.split(" "), {
       clock,
@@ -94,6 +112,7 @@ describe.each([
     for (const [command, most] of [
       ["up --dry-run", 0],
       ["exec shop_web0 true", 1],
+      ["logs shop_web0", 1],
     ]) {
       const opened = new Set();
       const link =
@@ -111,6 +130,22 @@ describe.each([
     }
   });
 
+  if (managers === 1)
+    it.each([
+      ["reads on if a line came between its two requests", "shop_web0", { lengths: [2] }, "123", 0],
+      ["reads a tail again if a line came between them", "shop_web0.1 --tail 2", { lengths: [2] }, "23", 0],
+      ["reports a log that ends early twice", "shop_web0", { lengths: [2, 2] }, "12", 3],
+      ["reports a tail that ends early twice", "shop_web0 --tail 2", { lengths: [2, 2] }, "12", 3],
+      ["asks a newer engine again, in a known version", "shop_web0", { version: "1.999" }, "123", 0],
+      ["finds a stack, whose name is no service's", "shop", {}, "111222333", 0],
+    ])("belt logs %s", async (_, words, engine, lines, exitCode) => {
+      Object.assign(log, engine);
+      onTestFinished(() => void Object.assign(log, { lengths: [], version: "1.45" }));
+      const options = { clock: new JumpingClock(nowMs), link: withExecs };
+      const { code, output } = await runInProcess(folder.path, ["logs", ...words.split(" ")], options);
+      expect([code, output.match(/(?<=line )\d/g)?.join("")], output).toEqual([exitCode, lines]);
+    });
+
   // `ssh mg1 docker node ls` waits for nine. Raise a count only knowingly.
   it.each([
     ["plan", 6],
@@ -119,6 +154,7 @@ describe.each([
     ["status", 9],
     [deploy, sudo?.deploy ?? 8],
     ["exec shop_web0 true", exec],
+    ["logs shop_web0", logs],
     ["up --yes", sudo?.up ?? 15],
   ])("belt %s waits for %i round trips", async (command, count) => {
     await roundTrips(command, 0); // virtual time would run on while its code is loaded

@@ -9,7 +9,7 @@ import { IdleDeadline } from "../../util/async/idle-deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { justAfter, type LogLine, LogParser, mostParts } from "./log-lines.ts";
 import { Merge, type MergeSource } from "./merge.ts";
-import { containerPath, hasEnded, machineOfTask, type NamedTask, selectTasks } from "./select.ts";
+import { containerPath, hasEnded, machineOfTask, type NamedTask, openWithTasks, selectTasks } from "./select.ts";
 import type { NodeFailure } from "./stats.ts";
 import { StreamPool } from "./stream-pool.ts";
 
@@ -62,7 +62,6 @@ interface Cursor {
  */
 export async function* taskLogs(
   context: LiveCluster,
-  swarm: OpenSwarm,
   options: TaskLogOptions & { readonly names: readonly string[] },
   outer: AbortSignal,
 ): AsyncGenerator<readonly LogLine[]> {
@@ -71,13 +70,13 @@ export async function* taskLogs(
     throw new BeltError("usage.invalid", `the number of lines must be a whole number, not ${tail}`);
   if (sinceMs !== undefined && !Number.isFinite(sinceMs))
     throw new BeltError("usage.invalid", `the start time of the logs must be a finite number, not ${sinceMs}`);
-  const tasks = (await selectTasks(swarm, names, outer)).filter(hasLog);
+  const { swarm, tasks } = await openWithTasks(context, names, outer);
   const ended = new AbortController();
   const signal = AbortSignal.any([outer, ended.signal]);
   await using pool = new StreamPool(context, signal);
   const reader = new LogReader(context, { pool, options, signal });
   try {
-    const { shown = [], left = [] } = Object.groupBy(tasks, (task) =>
+    const { shown = [], left = [] } = Object.groupBy(tasks.filter(hasLog), (task) =>
       options.running && hasEnded(task) ? "left" : "shown",
     );
     options.onStart?.(
@@ -213,16 +212,22 @@ class LogReader {
     const late = { ms: openMs, what: `${task.nodeName} did not answer` };
     const ask = <T>(work: (inner: AbortSignal) => Promise<T>): Promise<T> =>
       withDeadline(late, clock, idle.signal, work);
-    // An engine does not always say that it has given up in the middle of a log.
-    const endTime = follows || cursor.tail === 0 ? "" : await ask((inner) => this.#endTime(place.calls, task, inner));
     const open = (tail: number | undefined) => {
       const path = `${containerPath(task)}/logs?${this.#query({ ...cursor, tail }, follows)}`;
-      return ask((inner) => place.calls.open({ method: "GET", path }, inner));
+      return ask((inner) => place.calls.open({ method: "GET", path, isCheap: true }, inner));
     };
     const last = !follows && !cursor.lastTime && cursor.tail && cursor.tail < mostParts ? cursor.tail : 0;
-    const { body, headers } = await open(last > 0 ? last + 1 : cursor.tail);
+    // An engine does not always say that it has given up in the middle of a log.
+    const ending = follows || cursor.tail === 0 ? "" : ask((inner) => this.#endTime(place.calls, task, inner));
+    if (cursor.tail && last === 0) await ending; // a tail that is too long to hold cannot be read twice
+    const opening = open(last > 0 ? last + 1 : cursor.tail);
+    const [endTime, { body, headers }] = await Promise.all([ending, opening]).catch((error: unknown) => {
+      opening.then((reply) => reply.body.destroy()).catch(() => {});
+      throw error;
+    });
+    const unread = [body];
     async function* lastParts(parts: number): AsyncIterable<Buffer> {
-      for await (const chunk of parts === last + 1 ? body : (await open(parts)).body) {
+      for await (const chunk of unread.pop() ?? (await open(parts)).body) {
         idle.restart();
         yield chunk;
       }
@@ -245,14 +250,25 @@ class LogReader {
       if (follows && (cursor.lastTime ?? "") >= present) source.release();
     };
     (follows ? idle : quiet).pause();
+    const passAll = async (chunks: AsyncIterable<Buffer>): Promise<void> => {
+      for await (const chunk of chunks) await pass(parser.push(chunk));
+      await pass(parser.flush());
+    };
+    // The last line may have been written between the two replies, so only a second reading proves a log short.
+    const isShort = (time = ""): boolean => parser.error === "" && time < endTime;
     try {
-      if (last > 0) await pass(await parser.lastLines(last, lastParts));
-      else for await (const chunk of body) await pass(parser.push(chunk));
+      if (last > 0) {
+        const lines = await parser.lastLines(last, lastParts);
+        const isBehind = isShort() && lines.every(({ time }) => isShort(time));
+        await pass(isBehind ? await parser.lastLines(last, lastParts) : lines);
+      } else {
+        await passAll(body);
+        if (!cursor.tail && isShort(cursor.lastTime)) await passAll((await open(undefined)).body);
+      }
     } catch (cause) {
       idle.signal.throwIfAborted();
       throw new BeltError("engine.unreachable", `the connection to ${task.nodeName} broke`, { cause });
     }
-    await pass(parser.flush());
     const reachedTime = cursor.lastTime ?? "";
     const isStuck = follows && task.state === "running" && cursor.hasEnded === true && reachedTime === fromTime;
     const runs = (inner: AbortSignal) => place.calls.get(`${containerPath(task)}/json`, runningSchema, inner);
@@ -268,7 +284,7 @@ class LogReader {
     const path = `${containerPath(task)}/logs?${this.#query({ tail: 1 }, false)}`;
     const parser = new LogParser(task);
     let time = "";
-    for await (const chunk of (await calls.open({ method: "GET", path }, signal)).body)
+    for await (const chunk of (await calls.open({ method: "GET", path, isCheap: true }, signal)).body)
       time = parser.push(chunk).at(-1)?.time ?? time;
     return time;
   }

@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { type EngineContext, reach } from "../../core/context.ts";
+import { type EngineContext, type LiveCluster, reach } from "../../core/context.ts";
 import type { Observed } from "../../core/observe/observed.ts";
-import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
+import { type OpenSwarm, openSwarm } from "../../core/observe/open-swarm.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Requests } from "../../swarm/api/calls.ts";
@@ -9,6 +9,8 @@ import { listTasks, type TaskDetails } from "../../swarm/api/task-details.ts";
 import { filtered, labels } from "../../swarm/api/values.ts";
 import type { SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { hasEnded } from "../../swarm/tasks/evidence.ts";
+import { noLongerNeeded } from "../../util/async/clock.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
@@ -30,6 +32,12 @@ const stackLabel = "com.docker.stack.namespace";
 /** The most tasks that an error lists. */
 const maxListed = 12;
 
+/** For how long a lookup that began with the observation counts: its manager may hang, or have waited for an election since. */
+const earlyMs = 2000;
+
+/** How many requests run beside the guesses: four of the observation, and two lists of services. */
+const otherRequests = 6;
+
 export { hasEnded };
 
 /**
@@ -43,32 +51,90 @@ export async function selectTasks(
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<readonly NamedTask[]> {
-  const { calls, observed } = swarm;
-  const [services, stacked, all] = await Promise.all([
-    swarm.services.list(signal),
-    names.every((name) => name.includes(".")) ? [] : labelledServices(calls, stackLabel, signal),
-    names.length === 0 ? listTasks(calls, {}, signal) : undefined,
-  ]);
-  const list = async (filters: Parameters<typeof listTasks>[1]): Promise<readonly NamedTask[]> =>
-    nameTasks(await listTasks(calls, filters, signal), services, observed);
-  const select = async (name: string): Promise<readonly NamedTask[]> => {
-    const [, base, place] = /^([^.]*)(?:\.(.*))?$/s.exec(name) ?? [];
-    const members = stacked.filter(({ value }) => value === name);
-    const meant = services.filter(({ id, name }) => name === base || members.some((one) => one.id === id));
-    if (meant.length === 0) {
-      const found = /^[a-z0-9]{4,}$/.test(name) ? await list({ id: [name] }) : [];
-      if (found.length > 0) return found;
-      throw noSuchName(name, [...services.map((one) => one.name), ...stacked.map(({ value }) => value)]);
-    }
-    const tasks = await list({ service: meant.map(({ id }) => id) });
-    if (place === undefined) return tasks;
-    const there = tasks.filter((task) => isAt(task, place));
-    if (there.length > 0) return there;
-    throw new BeltError("usage.no-such-task", `there is no task ${name}`, { hint: psHint(base ?? name) });
+  return selectAmong(await lookUp(swarm, names, signal), swarm.observed);
+}
+
+/** Opens the swarm and does {@link selectTasks}, in the same round trip if the cluster is small and the names are those of services. */
+export async function openWithTasks(
+  context: LiveCluster,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<{ readonly swarm: OpenSwarm; readonly tasks: readonly NamedTask[] }> {
+  const { clock } = context.deps;
+  const early = new Map<string, { readonly untilMs: number; readonly lookup: Promise<Lookup | undefined> }>();
+  const over = new AbortController();
+  const ask = ({ machine, engine, calls }: Session): void => {
+    if (calls.parallel < names.length + otherRequests) return; // the observation must not queue behind a guess
+    const late = { ms: earlyMs, isExact: true, what: `${machine.name} did not list the tasks` };
+    const lookup = withDeadline(late, clock, AbortSignal.any([signal, over.signal]), (inner) =>
+      lookUp({ calls, services: engine.services }, names, inner, true),
+    ).catch(() => undefined);
+    early.set(machine.name, { untilMs: clock.elapsed() + earlyMs, lookup });
   };
-  const found = all ? nameTasks(all, services, observed) : (await Promise.all(names.map(select))).flat();
+  try {
+    const swarm = await openSwarm(context, signal, ask);
+    // Only this manager is known to speak for the swarm.
+    const asked = early.get(swarm.name);
+    const lookup = asked && clock.elapsed() < asked.untilMs ? await asked.lookup : undefined;
+    return { swarm, tasks: selectAmong(lookup ?? (await lookUp(swarm, names, signal)), swarm.observed) };
+  } finally {
+    over.abort(noLongerNeeded);
+  }
+}
+
+/** What a manager knows of some names. */
+interface Lookup {
+  readonly services: readonly SwarmService[];
+  /** For each name, the tasks of all its slots and nodes. */
+  readonly matches: readonly { readonly name: string; readonly tasks: readonly TaskDetails[] }[];
+}
+
+/** With `guesses`, each name is tried as a service's before the services are known. */
+async function lookUp(
+  manager: Pick<OpenSwarm, "calls" | "services">,
+  names: readonly string[],
+  signal: AbortSignal,
+  guesses = false,
+): Promise<Lookup> {
+  const list = (filters: Parameters<typeof listTasks>[1]) => listTasks(manager.calls, filters, signal);
+  const guess = (name: string) => list({ service: [partsOf(name).base] }).catch(() => []);
+  const [services, stacked, all, guessed] = await Promise.all([
+    manager.services.list(signal),
+    names.every((name) => name.includes(".")) ? [] : labelledServices(manager.calls, stackLabel, signal),
+    names.length === 0 ? list({}) : undefined,
+    guesses ? Promise.all(names.map(guess)) : [],
+  ]);
+  if (all) return { services, matches: [{ name: "", tasks: all }] };
+  const byService = Map.groupBy(guessed.flat(), ({ serviceId }) => serviceId);
+  const tasksOf = async (name: string): Promise<readonly TaskDetails[]> => {
+    const { base } = partsOf(name);
+    const members = stacked.filter(({ value }) => value === name);
+    const meant = services.flatMap(({ id, name }) => (name === base || members.some((one) => one.id === id) ? id : []));
+    if (meant.some((id) => !byService.has(id))) return await list({ service: meant });
+    if (meant.length > 0) return meant.flatMap((id) => byService.get(id) ?? []);
+    const found = /^[a-z0-9]{4,}$/.test(name) ? await list({ id: [name] }) : [];
+    if (found.some(({ serviceId }) => services.some(({ id }) => id === serviceId))) return found;
+    throw noSuchName(name, [...services.map((one) => one.name), ...stacked.map(({ value }) => value)]);
+  };
+  return { services, matches: await Promise.all(names.map(async (name) => ({ name, tasks: await tasksOf(name) }))) };
+}
+
+function selectAmong({ services, matches }: Lookup, observed: Observed): readonly NamedTask[] {
+  const found = matches.flatMap(({ name, tasks }) => {
+    const { base, place } = partsOf(name);
+    const named = nameTasks(tasks, services, observed);
+    if (place === undefined) return named;
+    const there = named.filter((task) => isAt(task, place));
+    if (there.length > 0) return there;
+    throw new BeltError("usage.no-such-task", `there is no task ${name}`, { hint: psHint(base) });
+  });
   const distinct = [...new Map(found.map((task) => [task.id, task])).values()];
   return distinct.sort((a, b) => naturalCompare(a.name, b.name) || a.atMs - b.atMs);
+}
+
+function partsOf(name: string): { readonly base: string; readonly place: string | undefined } {
+  const [, base = name, place] = /^([^.]*)(?:\.(.*))?$/s.exec(name) ?? [];
+  return { base, place };
 }
 
 /** Joins tasks with their services and machines. Those of removed services are left out. */
