@@ -13,6 +13,7 @@ import { runInProcess } from "../support/world/in-process.ts";
 import { changeWorld } from "../support/world/state.ts";
 
 const roundTripMs = 100;
+const head = "version: 1\nname: far\nprovider: world\nengine: { install: never }\n";
 const deploy = "stack deploy -c stack.yml shop";
 
 /** The docker client converts the stack once, in real time: virtual time would run on while it works. */
@@ -62,6 +63,23 @@ function withExecs(connect) {
   });
 }
 
+// Without the adoption of existing hosts, whose commands `budget.test.ts` counts.
+it("a first belt up of 1+2 machines waits for 38 round trips", async () => {
+  const timeAt = async (atMs) => {
+    await using folder = await temporaryFolder();
+    await mkdir(path.join(folder.path, ".belt"));
+    await writeFile(path.join(folder.path, "cluster.yml"), `${head}${groupsOf("mg1", "node[1:2]")}`);
+    changeWorld(folder.path, () => ({ hasSwarmLabels: true }));
+    const clock = new JumpingClock(Date.now());
+    const options = { clock, link: atDistance(clock, atMs), traits: { isUniform: true } };
+    const { code, output } = await runInProcess(folder.path, ["up", "--yes"], options);
+    expect(code, output).toBe(0);
+    return clock.elapsed();
+  };
+  await timeAt(0); // loads the code
+  expect(Math.round(((await timeAt(roundTripMs)) - (await timeAt(0))) / roundTripMs)).toBe(38);
+});
+
 describe.each([
   { managers: 1, workers: 2, services: 3, exec: 13, logs: 8 },
   { managers: 3, workers: 5, services: 20, exec: 13, logs: 8 },
@@ -93,7 +111,6 @@ describe.each([
     folder = await temporaryFolder();
     await mkdir(path.join(folder.path, ".belt"));
     const groups = groupsOf(`mg[1:${managers}]`, `node[1:${workers}]`);
-    const head = "version: 1\nname: far\nprovider: world\nengine: { install: never }\n";
     await writeFile(path.join(folder.path, "cluster.yml"), `${head}${groups}`);
     const service = (index) => ({
       image: `localhost:1/app${index}:1`,
