@@ -176,7 +176,8 @@ export async function examineHost(
   const [machine, ahead, engine] = await Promise.all([
     coming,
     previewBootstrap({ ...known, machine: coming, along: target.along }, signal),
-    engineInfo(known, ["engine.unreachable", "ssh.closed", "ssh.deadline"], signal),
+    // Not before the host is known to be wanted: systemd starts a stopped engine for anybody who opens its socket.
+    coming.then(() => engineInfo(known, ["engine.unreachable", "ssh.closed", "ssh.deadline"], signal)),
   ]);
   const context = { ...known, machine };
   const { facts, obstacles } = ahead;
