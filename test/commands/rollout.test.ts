@@ -117,6 +117,15 @@ describe("a rollout", () => {
     });
   });
 
+  it("is not taken for granted by a pause that reaches no manager", async () => {
+    await using world = await openUp(groupsOf("mg1", "node1"));
+    world.change(({ machines }) => ({
+      machines: { ...machines, mg1: { ...mustHave(machines, "mg1"), isSilent: true } },
+    }));
+    const { code, hint } = await world.with((cluster) => cluster.state.pauseRollout(signal)).catch((error) => error);
+    expect([code, hint.match(/belt [a-z ]+/g)]).toEqual(["swarm.no-leader", ["belt status"]]);
+  });
+
   it("by up goes on with up", async () => {
     await using world = await openUp(groupsOf("mg1", "node[1:2]"));
     onceDrained(world, "node1", () => void world.with((cluster) => cluster.state.pauseRollout(signal)));

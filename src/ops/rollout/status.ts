@@ -307,7 +307,7 @@ export async function pauseRollout(
   const answer = await querySwarm(context, await machinesByName(context, signal), signal);
   if (answer.kind === "none")
     throw new BeltError("swarm.no-leader", `cannot pause the rollout: ${answer.why}`, {
-      hint: "Try again in a moment, or press Ctrl-C where the rollout runs. Either way, continue with: belt rollout resume",
+      hint: "Try again in a moment, or press Ctrl-C where a rollout runs. To see why no manager answers: belt status",
       retryable: true,
     });
   const holder = await swarmHolder(context, answer.by.engine, signal);
