@@ -91,7 +91,8 @@ chmod +x /root/broken; mount --bind /root/broken /usr/sbin/dockerd; ${start}`);
     for (const command of ["belt up", "belt restart --engine node1"])
       expect((await sh(command)).output).toContain("the engine does not start: docker.service was killed by SIGSEGV");
   } finally {
-    await scene.node1.script("umount -l /usr/sbin/dockerd");
+    // Stopped first, or systemd's next try may start the engine between the plan and its execution.
+    await scene.node1.script(`${stop}; umount -l /usr/sbin/dockerd`);
     await mend("belt up");
   }
 });
