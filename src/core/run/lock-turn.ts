@@ -92,7 +92,7 @@ export class LockTurn implements AsyncDisposable {
         const lock = await this.#take();
         const answer = await querySwarm(context, await machinesByName(context, signal), signal);
         if (answer.kind === "answered") await lock.meet(managersVia(context, answer), signal, answer.swarm);
-        await lock.assertHeld();
+        await lock.retake();
         this.#follow(lock);
       } catch (error) {
         await this[Symbol.asyncDispose]();

@@ -121,6 +121,7 @@ export class ClusterLock implements Lock {
   #client: ManagerApi | undefined;
   #isStrict: boolean;
   #isFenced = false;
+  #isRetaking = false;
   /** Whether this command has started the swarm, perhaps from a state with somebody's lease in it. */
   #hasStartedSwarm = false;
   /** The version of the swarm's cluster object when this command first looked. */
@@ -165,6 +166,14 @@ export class ClusterLock implements Lock {
     await this.onMeet?.(free.swarm).catch((error: unknown) => {
       this.#loss.abort(error);
       throw error;
+    });
+  }
+
+  /** Takes the lease for a command that had given the lock up, and so expects that others have changed the swarm. */
+  async retake(): Promise<void> {
+    this.#isRetaking = true;
+    await this.assertHeld().finally(() => {
+      this.#isRetaking = false;
     });
   }
 
@@ -314,7 +323,8 @@ export class ClusterLock implements Lock {
       // If the own lease is gone, someone else may have held the lock in between.
       if (this.#renewed && !isOwn) throw this.#end(`the lock in the swarm was lost: ${whoHas(seen.holder)}`);
       const { swarm, holder } = await this.#requireFree(manager, seen, signal);
-      if (this.#isStrict && !isOwn && seen.swarm.version !== (this.#seenVersion ?? seen.swarm.version))
+      const hasChanged = !isOwn && seen.swarm.version !== (this.#seenVersion ?? seen.swarm.version);
+      if (this.#isStrict && hasChanged && !this.#isRetaking)
         throw this.#end("the swarm has changed since this command read its state; this command changed nothing");
       const began = { nowMs: clock.now(), elapsedMs: clock.elapsed() };
       const fence = Math.max(this.#own.fence, (holder?.fence ?? 0) + (isOwn ? 0 : 1));

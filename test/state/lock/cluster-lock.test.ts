@@ -226,6 +226,19 @@ describe("the lock in the swarm", () => {
     expect(label(all.swarm)).toBeUndefined();
   });
 
+  it.each(["has ended", "is at work"])("is asked back by a strict command while another one %s", async (state) => {
+    await using all = await setting();
+    await using verify = await all.take("operator", "belt volume verify", true);
+    await verify.meet(all.mg1, signal);
+    await using watch = await all.take("watcher", "belt watch");
+    await watch.meet(all.mg2, signal);
+    await watch.assertHeld();
+    if (state === "has ended") await watch[Symbol.asyncDispose]();
+    const refusal = await verify.retake().catch((error) => error.holder?.command ?? error.message);
+    const expected = state === "has ended" ? [undefined, "operator"] : ["belt watch", "watcher"];
+    expect([refusal, label(all.swarm)?.user]).toEqual(expected);
+  });
+
   it("that could not be released does not keep out the next command of the same program", async () => {
     await using all = await setting();
     const first = await all.take("ann");
