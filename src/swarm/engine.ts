@@ -21,6 +21,8 @@ export interface LocalSwarm {
   readonly swarmId: string | undefined;
   /** Addresses of managers that this node knows, each `host:port`. */
   readonly managers: readonly string[];
+  /** The node ids of those managers. */
+  readonly managerIds?: readonly string[];
 }
 
 export interface EngineInfo {

@@ -26,7 +26,11 @@ const on = async (name: string, line: string): Promise<string> => {
 const onNodes = (line: string) => Promise.all(nodes.map((name) => on(name, line)));
 const run = (words: readonly string[], input = ""): Promise<Ended> =>
   startBelt(folder.path, words, { input, env: { PATH: hosts.own.env["PATH"] ?? "" } }).ended;
-const up = async (): Promise<string> => endingOf(await run(["up", "--yes", "--json"]));
+
+async function up(): Promise<string> {
+  const ended = await run(["up", "--yes", "--json"]);
+  return ended.code === 0 ? endingOf(ended) : `${ended.stdout}${ended.stderr}`;
+}
 
 /** Without the finding that the cluster has no firewall. */
 async function plan(): Promise<Pick<Plan, "changes" | "findings">> {

@@ -34,7 +34,7 @@ const localSwarmSchema = z
     LocalNodeState: z.enum(["", "inactive", "pending", "active", "error", "locked"]),
     ControlAvailable: z.boolean().nullish(),
     Error: text,
-    RemoteManagers: z.array(z.object({ Addr: z.string() })).nullish(),
+    RemoteManagers: z.array(z.object({ Addr: z.string(), NodeID: text })).nullish(),
     Cluster: z.object({ ID: text }).nullish(),
   })
   .transform(
@@ -47,6 +47,7 @@ const localSwarmSchema = z
       // A manager without a leader reports a cluster without an id.
       swarmId: raw.Cluster?.ID || undefined,
       managers: (raw.RemoteManagers ?? []).map((manager) => manager.Addr),
+      ...(raw.RemoteManagers && { managerIds: raw.RemoteManagers.map((manager) => manager.NodeID) }),
     }),
   );
 

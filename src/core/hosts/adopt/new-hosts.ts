@@ -113,7 +113,8 @@ export function newHost(
   const { address, user, port, jump, privateAddress } = host;
   const isNode = role !== "none";
   const { swarmId } = journal.state;
-  const isRunning = swarmId !== undefined || spec.machines.some((one) => one.host?.node !== undefined);
+  const named = spec.machines.flatMap((one) => one.host?.node ?? []);
+  const isRunning = swarmId !== undefined || named.length > 0;
   return {
     name,
     host: { address, user, port, jump },
@@ -127,7 +128,7 @@ export function newHost(
     engineSpec: spec.engine,
     hostSpec: hostSpecFor(spec, group),
     dataPathPort: dataPathPortOf(context),
-    joins: isNode ? { addresses: spec.swarm, swarmId, isRunning, node: host.node, nodes } : undefined,
+    joins: isNode ? { addresses: spec.swarm, swarmId, isRunning, node: host.node, named, nodes } : undefined,
   };
 }
 

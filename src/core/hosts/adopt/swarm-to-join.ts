@@ -19,6 +19,8 @@ export interface SwarmToJoin {
   readonly isRunning?: boolean;
   /** The node of a running swarm that the host is, according to the cluster file. */
   readonly node: string | undefined;
+  /** The ids of all nodes that the cluster file names. */
+  readonly named?: readonly string[];
   /** Its nodes; undefined if no manager answers. Only asked of a swarm that runs. */
   readonly nodes: (signal: AbortSignal) => Promise<readonly SwarmNode[] | undefined>;
 }
@@ -92,10 +94,13 @@ function withManagersAddress(name: string, facts: HostFacts, nodes: readonly Swa
 /** In which other swarm an engine is, or tries to be; undefined if in none, or if nobody can tell whose it is. */
 async function whereElse(
   local: LocalSwarm,
-  { swarmId, node, nodes }: SwarmToJoin,
+  { swarmId, node, named = [], nodes }: SwarmToJoin,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   if (local.state === "inactive" || (node !== undefined && node === local.nodeId)) return undefined;
+  // No manager can be asked before the swarm is adopted, but a worker knows whom it follows.
+  const isWorker = local.state === "active" && !local.isManager;
+  if (swarmId === undefined && isWorker && local.managerIds?.some((id) => named.includes(id))) return undefined;
   const listed = swarmId === undefined ? undefined : await nodes(signal);
   if (swarmId !== undefined && !listed && local.swarmId === undefined) return undefined;
   const managers = (listed ?? []).flatMap(({ manager }) => manager?.address ?? []);

@@ -39,6 +39,7 @@ it.each<[string, LocalSwarm | undefined, SwarmToJoin]>([
   ["is a worker, and no manager answers who could tell", worker, silent],
   ["was dropped by the cluster's own managers", { ...worker, nodeId: "n-old", managers: ["192.0.2.1:2377"] }, ours],
   ["is the node that the file says it is", manager, { ...fresh, node: "n-box" }],
+  ["follows a manager that the file names", { ...worker, managerIds: ["n-mg1"] }, { ...fresh, named: ["n-mg1"] }],
 ])("a host may join that %s", async (_, local, swarm) => {
   expect(await told(local, swarm)).toBe("");
 });
@@ -47,6 +48,7 @@ it.each<[string, LocalSwarm, SwarmToJoin, string]>([
   ["manages another swarm", manager, fresh, "node1 is in another swarm: it is a manager of the swarm s-other"],
   ["works in another one", worker, fresh, "whose managers are at 10.9.9.9:2377"],
   ["works in another one than the cluster's", { ...worker, nodeId: "n-x" }, ours, "node1 is in another swarm: "],
+  ["follows other managers", { ...worker, managerIds: ["n-x"] }, { ...fresh, named: ["n-mg1"] }, "in another swarm"],
   ["waits for its unlock key", { ...out, state: "locked" }, fresh, "its swarm state is locked"],
   ["looks for its managers", { ...worker, state: "pending" }, fresh, "still trying to reach 10.9.9.9:2377"],
   ["was never accepted", { ...worker, state: "pending", nodeId: "" }, fresh, "node1 is still trying to join 10.9.9.9"],
