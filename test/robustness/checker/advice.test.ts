@@ -7,6 +7,7 @@ it.each([
   ["  fix: belt swarm demote mg1 && belt swarm promote mg1", ["swarm demote mg1", "swarm promote mg1"]],
   ["Start them: belt start 'mg1,node[1:2]'. Then run belt up again.", ["start 'mg1,node[1:2]'", "up"]],
   ["mg1 would stay locked: belt does not have the unlock key", []],
+  ["node2 is stopped: powered off with belt stop\n  fix: belt up", ["up"]],
 ])("finds the commands in: %s", (output, commands) => {
   expect(printedCommands(output)).toEqual(commands);
 });

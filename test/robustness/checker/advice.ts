@@ -7,7 +7,9 @@ const prose =
 
 /** The commands in belt's output, without `belt`. */
 export function printedCommands(output: string): readonly string[] {
-  const lines = [...output.replace(/`belt [^`]*` run by/g, "").matchAll(printed)].map(([, line]) => line);
+  const lines = [...output.replace(/`belt [^`]*` run by|(?<=powered off) with/g, "").matchAll(printed)].map(
+    ([, line]) => line,
+  );
   return [...new Set(lines.filter((line) => !prose.test(` ${line}`)))];
 }
 
