@@ -29,6 +29,7 @@ import { risksDamage } from "../membership/engine-guard.ts";
 import { demote, type NodeAtHand } from "../membership/leave.ts";
 import { type Certified, noteCertificate, type Returning, reachAgain } from "../membership/reach-again.ts";
 import { holdUnlockKey, unlockAgain } from "../membership/unlock.ts";
+import { restartIfMissed } from "./missed-return.ts";
 
 type Work = () => Promise<void>;
 
@@ -166,6 +167,7 @@ export async function whileCordoned(
     if (stops && !stays)
       await ensureDemoted(context, { manager, node: await nodeNow(manager, before, signal), view }, signal);
     const certified = await offAndOn(context, view, work, signal);
+    if (stops && !stays) await restartIfMissed(context, view, signal);
     await until(context, `${name} was restarted, but the managers did not see it as ready`, signal, (inner) =>
       isReady(at, inner),
     );

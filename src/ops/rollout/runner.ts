@@ -38,6 +38,7 @@ import {
   untilHealthy,
 } from "./health.ts";
 import { findUndoable } from "./history.ts";
+import { restartIfMissed } from "./missed-return.ts";
 import { closedWindow, nextToRoll, requireWindow, safeTogether, whenItOpens, withinLimit } from "./order.ts";
 import { cordonNodes, moveTasksOff, whileCordoned, whileMoved, whileStopped } from "./out-of-service.ts";
 import { publishRollout, unprovenElsewhere } from "./status.ts";
@@ -132,6 +133,8 @@ export class Runner {
   readonly done = new Map<string, PresentView>();
   /** The machines between two steps of one change, with the baseline from before the first. */
   readonly #continuing = new Map<string, Baseline | undefined>();
+  /** The machines whose engines were stopped in a step that has not ended, as they were before. */
+  readonly #returning = new Map<string, PresentView>();
   /** The errors of machines, by name. */
   readonly failed = new Map<string, unknown>();
   /** Whether a failure has ended it. */
@@ -403,9 +406,14 @@ export class Runner {
     else if (method === "alone") await whileStopped(context, view, work, signal);
     else if (method === "together") await withTasksStopped(context, { targets: [view] }, work, signal);
     else await work();
+    if (stopping.has(method)) this.#returning.set(name, view);
     const check = async (): Promise<PhaseResult> => {
       const machine = (await machinesByName(context, signal)).get(name); // it may have another address, or be another one
       if (machine) await untilHealthy(context, machine, signal);
+      // Not sooner: the managers may list such a node as ready for a moment.
+      const returned = this.#returning.get(name);
+      this.#returning.delete(name);
+      if (baseline && returned) await restartIfMissed(context, returned, signal);
       if (baseline && method !== "live") await this.#bringBack([view], signal);
       const holdMs = this.#holdMs(view);
       const underWay = context.journal.state.open.flatMap(({ operation, on }) => (operation === "upgrade" ? on : []));

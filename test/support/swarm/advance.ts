@@ -23,6 +23,7 @@ function inputsOf({ swarms }: Simulation): readonly unknown[] {
   return Object.values(swarms).flatMap((one) => [
     one.nodes,
     one.gone,
+    one.missed,
     one.roles,
     one.leaderlessFrom,
     one.ledFrom,

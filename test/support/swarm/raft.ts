@@ -91,7 +91,16 @@ function elected(swarm: Swarm, timer: Timer): Swarm {
   return { ...swarm, nodes: ledBy(unclear, next), leaderlessFrom: undefined, ledFrom: timer.nowMs };
 }
 
-function reported(node: SwarmNode, { gone = {}, ledFrom = 0 }: Swarm, timer: Timer): SwarmNode {
+/** A machine's engine has registered anew, so the managers no longer miss it. */
+export function registered({ machines, swarms }: Simulation, name: string): Pick<Simulation, "swarms"> {
+  const { swarmId = "", local } = machines[name] ?? {};
+  const swarm = swarms[swarmId];
+  if (!swarm?.missed) return { swarms };
+  return { swarms: { ...swarms, [swarmId]: { ...swarm, missed: swarm.missed.filter((id) => id !== local?.nodeId) } } };
+}
+
+function reported(node: SwarmNode, { gone = {}, ledFrom = 0, missed }: Swarm, timer: Timer): SwarmNode {
+  if (missed?.includes(node.id)) return withStatus(node, "down");
   const since = gone[node.id];
   const isUnknown = node.status === "unknown";
   if (since === undefined)

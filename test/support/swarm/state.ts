@@ -51,6 +51,8 @@ export interface Swarm {
   readonly nodes: readonly SimulatedNode[];
   /** Since when no engine runs as a node, by the node's id. */
   readonly gone?: Readonly<Record<string, number>>;
+  /** The ids of nodes that registered just as their heartbeat expired. They stay down until they register again. */
+  readonly missed?: readonly string[];
   /** The roles that were requested, and when, by the node's id. */
   readonly roles?: Readonly<Record<string, { readonly role: SwarmNode["role"]; readonly at: number }>>;
   /** When there can be a leader again. */

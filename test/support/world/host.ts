@@ -16,6 +16,7 @@ import { hostProofFile } from "../../../src/providers/hosts.ts";
 import type { Connect, Connection, ExecOptions, ExecResult } from "../../../src/ssh/connection.ts";
 import { BeltError } from "../../../src/util/errors.ts";
 import { containerRecords } from "../swarm/endings.ts";
+import { registered } from "../swarm/raft.ts";
 import { archiveScript, engineOn } from "./archives.ts";
 import { throwawayEngine, worldEngine } from "./engine.ts";
 import { examinationScript } from "./examination.ts";
@@ -366,6 +367,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
       if (host.damage) return { code: 1, stdout: "", stderr: "Job for docker.service failed" };
       if (host.stuck) changeMachine(folder, name, () => ({ stuck: undefined }));
       if (host.isEngineOff) changeMachine(folder, name, () => ({ isEngineOff: false }));
+      if (title === "restart the engine") changeWorld(folder, (world) => registered(world, name));
       return { code: 0, stdout: "", stderr: "" };
     case "create the gateway bridge":
       changeWorld(folder, ({ ledger }) => ({ ledger: [...ledger, `gateway ${name}`] }));
