@@ -37,7 +37,7 @@ async function findMissed(
   if (!machine) return undefined;
   const manager = await managerAmong(context, machines, "", signal);
   // A write waits for those under way, of which one may list the node as down.
-  await context.lock.label(async () => ({}), signal);
+  await context.lock.label(async () => ({}), signal).catch(() => signal.throwIfAborted());
   const { clock } = context.deps;
   let connectedAtMs: number | undefined;
   const wait = { ms: patienceMs, everyMs: 250, what: `the managers list ${name} as down` };
