@@ -76,7 +76,7 @@ it("ends an operator's logins and all keys, with encrypted keys and a machine th
   expect(status.stdout + status.stderr).toContain("a rotation is pending on node2");
 
   expect(await printed(rig.belt("start", "node2"))).toContain("finished the rotation of the SSH key");
-  const keys = await (await rig.machine("node2")).script("cat /root/.ssh/authorized_keys");
+  const keys = await (await rig.machine("node2")).script("grep -v '^#' /root/.ssh/authorized_keys");
   expect(new Set(keys.match(/\S+$/gm))).toEqual(
     new Set(["belt-access:ben", expect.stringMatching(/^belt-leaver-\w{8}$/)]),
   );
