@@ -1,4 +1,4 @@
-import { answerDeadlineMs, type HostKeeper, type LiveCluster, machinesByName } from "../../core/context.ts";
+import { answerDeadlineMs, emit, type HostKeeper, type LiveCluster, machinesByName } from "../../core/context.ts";
 import { reviveContainerd } from "../../core/hosts/engine/containerd.ts";
 import { managerNow } from "../../core/observe/manager-client.ts";
 import { guardElection } from "../../core/observe/manager-state.ts";
@@ -16,7 +16,7 @@ import type { Outcome } from "../../state/result.ts";
 import type { ManagerApi } from "../../swarm/engine.ts";
 import { isTransient } from "../../swarm/managers.ts";
 import { poll } from "../../util/async/wait.ts";
-import { BeltError } from "../../util/errors.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardStop, guardVolumes, takesAllWorkers } from "../drain/data-guard.ts";
@@ -32,6 +32,8 @@ import { guardUnmanagedTasks } from "./without-managers.ts";
 
 /** How long nodes may take to report to the managers again. */
 const readyMs = 90_000;
+/** The same for nodes that were down before: what kept them away may well outlast a restart. */
+const revivedMs = 30_000;
 
 /** The machines to restart, and how. */
 export interface Restarting extends Pick<Overrides, "acceptNoSpare" | keyof DataLossConsent> {
@@ -107,7 +109,7 @@ export async function restartMachines(
   const done = new Set(runner.done.keys());
   const back = running.filter(({ name }) => done.has(name));
   if (results.failures.length === 0)
-    for (const name of await notReady(context, back, signal)) {
+    for (const name of await notReady(context, back, readyMs, signal)) {
       done.delete(name);
       const error = new BeltError(
         "swarm.unverified",
@@ -118,6 +120,8 @@ export async function restartMachines(
       );
       await results.fail(name, "verify", error);
     }
+  const wereDown = targets.filter(({ name, node }) => node && done.has(name) && !serving.has(name));
+  await noteStillDown(context, wereDown, signal);
   if (holds?.holds.size || running.length < targets.length) await undrain(context, undefined, signal);
   await context.journal.closeOpen(
     ({ operation, on }) => ["power", "update", "upgrade"].includes(operation) && done.has(on),
@@ -173,16 +177,28 @@ export async function checkRestart(
   return { observed, targets, running, whole, isAtOnce, change, holds, guardData };
 }
 
+/** Names the nodes that a restart has not brought back. That is no failure: they are no worse off, and the next step of a repair may follow. */
+async function noteStillDown(context: LiveCluster, views: readonly PresentView[], signal: AbortSignal): Promise<void> {
+  const left = await notReady(context, views, revivedMs, signal).catch((error: unknown) => {
+    if (signal.aborted || !isBeltError(error)) throw error;
+    return namesOf(views);
+  });
+  const message =
+    "was not ready before the restart, and no manager has listed it as ready since. To see why: belt doctor";
+  for (const machine of left) emit(context, { event: "note", machine, message });
+}
+
 /** Waits until the managers list these nodes as ready, and returns the names of those that are not. Each must report to a new leader. */
 async function notReady(
   context: LiveCluster,
   views: readonly PresentView[],
+  ms: number,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   let left = namesOf(views);
   if (left.length === 0) return left;
   let manager: ManagerApi | undefined;
-  const wait = { ms: readyMs, everyMs: 500, retryIf: isTransient, what: () => `not ready yet: ${compressNames(left)}` };
+  const wait = { ms, everyMs: 500, retryIf: isTransient, what: () => `not ready yet: ${compressNames(left)}` };
   await poll(context.deps, wait, signal, async () => {
     manager ??= await managerNow(context, signal);
     const ready = (await manager.nodes.list(signal)).filter(({ status }) => status === "ready");
