@@ -9,6 +9,7 @@ const minute = 60_000;
 const built = "test/support/built.ts";
 const tools = "test/support/tools.ts";
 const images = "test/support/images.ts";
+const fence = "test/support/fence.ts";
 
 /** Phases run one after another: a Raft cluster that waits for a processor elects leaders that no test expects. */
 const phases = {
@@ -27,7 +28,7 @@ interface Settings {
   readonly sharesModules?: boolean;
 }
 
-const onMachines = { globalSetup: [tools, built, images], timeoutMs: 15 * minute };
+const onMachines = { globalSetup: [tools, built, images, fence], timeoutMs: 15 * minute };
 
 const settings: Readonly<Record<ProjectName, Settings>> = {
   "gate:quick": { phase: "computing", globalSetup: [], timeoutMs: minute, sharesModules: true },
@@ -41,7 +42,7 @@ const settings: Readonly<Record<ProjectName, Settings>> = {
   "long:machines": { phase: "twoSwarms", ...onMachines },
   "long:large": { phase: "oneSwarm", ...onMachines },
   // Processors are emulated there, and slow: commands have deadlines of their own.
-  vm: { phase: "oneSwarm", globalSetup: [], timeoutMs: 120 * minute },
+  vm: { phase: "oneSwarm", globalSetup: [fence], timeoutMs: 120 * minute },
 };
 
 const host = thisHost();

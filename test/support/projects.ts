@@ -23,6 +23,7 @@ export const projects = [
       "test/ssh/openssh/{connect-as-operator,login-causes,master}.test.ts",
       "test/hostile/own-ssh.test.ts",
       "test/core/redial.test.ts",
+      "test/support/fence.test.ts",
       "test/state/without-proc.test.ts",
       "test/integration/{full-disk,others-hosts,refused-hosts}.test.ts",
     ],

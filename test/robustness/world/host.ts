@@ -1,5 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { globSync } from "node:fs";
+import { setup as raiseFence } from "../../support/fence.ts";
 import { setup as bakeImages } from "../../support/images.ts";
 import { reasonToLeaveOut, thisHost } from "../../support/needs.ts";
 import type { Program } from "../../support/rig.ts";
@@ -24,4 +25,5 @@ export async function prepareHost([file, ...words]: Program): Promise<void> {
   if (missing.length > 0) throw new Error(missing.map(([program, how]) => `${program} is missing: ${how}`).join("\n"));
   await bakeImages();
   execFileSync(file, [...words, "image", "bake", "debian-12-docker"], { stdio: "pipe" });
+  raiseFence();
 }
