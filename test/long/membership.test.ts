@@ -79,7 +79,8 @@ it("keeps a node with data: neither drain nor removal moves a task away from its
   const node1 = await rig.machine("node1");
   await node1.script(`echo 1 > ${rows}`);
   const drained = await rig.belt("swarm", "drain", "node1");
-  expect(said(drained)).toMatch(/volume pgdata \(service db[\s\S]*--allow-data-loss/);
+  expect(said(drained)).toMatch(/^4 [\s\S]*volume pgdata \(service db[\s\S]*--allow-outage/);
+  expect(drained.stderr).not.toContain("then:");
   expect((await rig.belt("rm", "node1", "--yes")).code).not.toBe(0);
   expect(await nodes()).toContain("node1 worker Active");
   expect(endingOf(await rig.up())).toBe("unchanged"); // what was refused has not touched the file either

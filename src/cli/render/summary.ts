@@ -69,7 +69,14 @@ export function renderFailures(outcome: Outcome, style: ErrorStyle): string {
     const example = equal ? "" : ` (on ${machine}; the others alike)`;
     return renderError(error, style, `${briefNames(names, isLarge)}: ${message.slice(own.length)}${example}`);
   });
-  const next = outcome.next ? `${style.paint("cyan", "then:")} ${forCluster(outcome.next, style.cluster)}\n` : "";
+  // Without the flag that the hint names, the same command would be refused again.
+  const needsFlag =
+    outcome.kind === "failed" &&
+    outcome.failures.every(
+      ({ error }) => error.code.startsWith("guard.") && / --(allow|accept)-/.test(error.hint ?? ""),
+    );
+  const next =
+    outcome.next && !needsFlag ? `${style.paint("cyan", "then:")} ${forCluster(outcome.next, style.cluster)}\n` : "";
   const back = outcome.back
     ? `${style.paint("cyan", "or:")} ${forCluster(outcome.back, style.cluster)}, which restores the former engine versions and settings\n`
     : "";
