@@ -13,6 +13,8 @@ export function adviceAfter({ command, checks }: Entry): readonly string[] {
     (source?.advice ?? [])
       // Nobody begins in the middle of a chain. Its next link is advised once the first has run.
       .filter(({ line }) => !source.output.includes(`&& belt ${line}`))
+      // That advice is for a service that can do without its files.
+      .filter(({ line }) => !/belt\.data\.disposable=\S+ shop_db$/.test(line))
       .map(({ line }) => line.replace("BACKUP", bucket))
       // A machine stays in the file, so that the repair knows what a whole cluster is.
       .map((line) => line.replace(/^(rm|release) (?!.*--no-file).*/, "$& --no-file"))
