@@ -14,7 +14,10 @@ describeFaults(givenScene, [
     title: "the operator's address is banned",
     rung: "port",
     cause: /^node1 accepts SSH, but not from this computer$/,
-    put: ({ node1, address }) => node1.script(`iptables -A INPUT -p tcp --dport 2202 ! -s ${address.mg1} -j REJECT`),
+    // The kernel rations its refusals, and several commands ask at once.
+    put: ({ node1, address }) =>
+      node1.script(`echo 0 >/proc/sys/net/ipv4/icmp_ratemask
+        iptables -A INPUT -p tcp --dport 2202 ! -s ${address.mg1} -j REJECT`),
     mend: ({ node1 }) => node1.script("iptables -F INPUT"),
   },
   {
