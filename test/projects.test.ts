@@ -36,8 +36,8 @@ it("every long file is in exactly one capability", () => {
   ).toEqual(filesIn(/^long:/));
 });
 
-it("the files that start a private sshd or mount are those of the project root", () => {
-  expect(filesThatCall("startSshd", "mountState", "runWithProc")).toEqual(filesIn(/:root$/));
+it("the files that start a private sshd, mount or make a network are those of the project root", () => {
+  expect(filesThatCall("startSshd", "mountState", "runWithProc", "inOwnNetwork")).toEqual(filesIn(/:root$/));
 });
 
 it("the files that open pages are those of the project browser, unless they have machines", () => {

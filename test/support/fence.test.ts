@@ -8,8 +8,10 @@ const probe = `for to in "172.16.1.2 dport 22" "172.16.2.2 dport 22" "172.16.2.2
 const fenced = `(await import(process.argv[1])).setup();
   (await import("node:child_process")).execSync(process.argv[2], { stdio: "inherit" })`;
 
+const inOwnNetwork = (script, words) => execFileSync("unshare", ["--net", "sh", "-c", script, "sh", ...words]);
+
 it("closes only the way to machines whose network is gone, until the process ends", () => {
   const node = [process.execPath, "--input-type=module", "-e", fenced, import.meta.resolve("./fence.ts"), probe];
-  const printed = execFileSync("unshare", ["--net", "sh", "-c", `${network} && "$@" && ${probe}`, "sh", ...node]);
+  const printed = inOwnNetwork(`${network} && "$@" && ${probe}`, node);
   expect(String(printed)).toBe("open closed open \nopen open open \n");
 });
