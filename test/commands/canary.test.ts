@@ -207,6 +207,20 @@ it("a machine that runs no containers gets no tasks until it does", async () => 
   expect(await availability()).toBe("active");
 });
 
+it("up fails on a machine that it leaves paused, although it has nothing to change there", async () => {
+  await using world = await openUp();
+  const stick = (stuck) =>
+    world.change(({ machines }) => ({ machines: { ...machines, node1: { ...mustHave(machines, "node1"), stuck } } }));
+  world.watch(() => world.world().machines.node1.stuck || stick("dockerd"));
+  expect((await restart(world, ["node1"])).failures).toHaveLength(1);
+  expect((await world.up()).failures).toMatchObject([{ machine: "node1", error: { code: "engine.unfit" } }]);
+  world.watch(() => {});
+  stick(undefined);
+  expect((await world.up()).failures).toEqual([]);
+  const { nodes } = await world.with((cluster) => cluster.observe({ swarm: true }, signal));
+  expect(nodes.map(({ availability }) => availability)).not.toContain("pause");
+});
+
 it("a corrected file repairs the machine, and lets tasks onto it", async () => {
   const { world } = await openBroken();
   await using _ = world;

@@ -31,7 +31,7 @@ import { guardNewManagers } from "../membership/engine-guard.ts";
 import { type Entry, enterSwarm, greetEngine } from "../membership/enter-swarm.ts";
 import { Formation, type Why } from "../membership/formation.ts";
 import { requirePoolsBeside } from "../membership/swarm-pools.ts";
-import { faultSinceChange, recheck } from "../rollout/health.ts";
+import { concludeMachine, recheck } from "../rollout/health.ts";
 import { type Paused, type RestartOptions, SettingsRollout } from "../rollout/settings.ts";
 import type { EarlyRounds, Joined } from "./early-rounds.ts";
 import { type Firewalls, firewallsFor } from "./firewalls.ts";
@@ -231,7 +231,7 @@ async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Pro
       facts && { ...shared, session, node, facts, existed, canRecover, settings, before: reading?.outside };
     const membership = entry && (await enterSwarm(entry, signal));
     await rememberAddress(context, machine);
-    if (!(await faultSinceChange(context, machine, signal))) await results.ready(task.name);
+    await concludeMachine(context, { machine, results }, signal);
     const worker =
       entry && membership?.role === "worker"
         ? { machine, address: advertiseAddress(context.spec.swarm.advertise, machine, entry.facts) }

@@ -12,6 +12,7 @@ import { judgeServices, readEvidence } from "../../core/observe/judge-services.t
 import { managerNow } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
+import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { ManagerApi } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
@@ -47,26 +48,58 @@ export async function markUnhealthy({ journal }: LiveCluster, machine: string, i
  */
 export async function untilHealthy(context: LiveCluster, machine: Machine, signal: AbortSignal): Promise<void> {
   for (const [check, ms] of checks) {
-    let fault: BeltError | undefined;
-    const passes = async (): Promise<boolean> => {
-      fault = await faultOf(() => check(context, machine, signal), signal);
-      return !fault;
-    };
-    await poll(context.deps, { ms, everyMs: 5_000, what: () => fault?.message ?? machine.name }, signal, passes);
+    const fault = await lastingFault(context, { machine, ms }, () => check(context, machine, signal), signal);
     if (fault && check === checkContainer) await admitTasks(context, machine, fault, signal);
     if (fault) throw fault;
   }
   await markUnhealthy(context, machine.name, false);
 }
 
+/** The error with which a check still fails after this many milliseconds. */
+async function lastingFault(
+  { deps }: LiveCluster,
+  { machine, ms }: { readonly machine: Machine; readonly ms: number },
+  check: () => Promise<void>,
+  signal: AbortSignal,
+): Promise<BeltError | undefined> {
+  let fault: BeltError | undefined;
+  await poll(deps, { ms, everyMs: 5_000, what: () => fault?.message ?? machine.name }, signal, async () => {
+    fault = await faultOf(check, signal);
+    return !fault;
+  });
+  return fault;
+}
+
+/**
+ * Ends the bootstrap of a machine: it is ready, unless it is still not healthy since an earlier change. One that stays paused for
+ * that has failed.
+ */
+export async function concludeMachine(
+  context: LiveCluster,
+  { machine, results }: { readonly machine: Machine; readonly results: RunResults },
+  signal: AbortSignal,
+): Promise<void> {
+  const { name } = machine;
+  const fault = await faultSinceChange(context, machine, signal, containerMs); // its engine may have just started
+  if (!fault) await results.ready(name);
+  else if (fault.code === "engine.unfit") await results.fail(name, "configure", fault);
+  else
+    emit(context, {
+      event: "note",
+      machine: name,
+      message: `has not been healthy since it was changed: ${fault.message}`,
+    });
+}
+
 /** Why a machine is still not healthy since it was changed; `undefined` if it is by now, or always was. */
-export async function faultSinceChange(
+async function faultSinceChange(
   context: LiveCluster,
   machine: Machine,
   signal: AbortSignal,
+  ms = 0,
 ): Promise<BeltError | undefined> {
   if (!context.journal.state.lacking.get(machine.name)?.unhealthy) return undefined;
-  const fault = await faultOn(context, machine, signal);
+  const fault = await faultOn(context, machine, signal, ms);
   await admitTasks(context, machine, fault, signal);
   if (!fault) await markUnhealthy(context, machine.name, false);
   return fault;
@@ -92,11 +125,18 @@ export async function admitTasks(
     emit(context, { event: "note", machine: machineNameOf(node), message: "gets no new tasks until it is repaired" });
 }
 
-function faultOn(context: LiveCluster, machine: Machine, signal: AbortSignal): Promise<BeltError | undefined> {
-  return faultOf(async () => {
-    for (const [check] of checks) await check(context, machine, signal);
-    await checkFailing(context, machine, signal);
-  }, signal);
+/** @param ms how long a container may fail to run. */
+async function faultOn(
+  context: LiveCluster,
+  machine: Machine,
+  signal: AbortSignal,
+  ms = 0,
+): Promise<BeltError | undefined> {
+  return (
+    (await lastingFault(context, { machine, ms }, () => checkContainer(context, machine, signal), signal)) ??
+    (await faultOf(() => checkHook(context, machine, signal), signal)) ??
+    (await faultOf(() => checkFailing(context, machine, signal), signal))
+  );
 }
 
 /** Checks again those of these machines that count as unhealthy, so that only one that still is goes before all others. */
