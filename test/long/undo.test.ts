@@ -120,6 +120,34 @@ it("a package whose engine dies of SIGSEGV is named, and undo brings the former 
   expect(await everything()).toEqual(before);
 });
 
+it.each([
+  ["deleted", "rm /etc/docker/daemon.json"],
+  ["overwritten", `echo '{"debug":false}' >/etc/docker/daemon.json`],
+])("undo keeps the engine's TLS if daemon.json had been %s by hand", async (how, edit) => {
+  const keys = async () => JSON.parse(await machines[0].script("cat /etc/docker/daemon.json"));
+  const before = await keys();
+  await machines[0].script(edit);
+  expect(endingOf(await rig.belt("bootstrap", "node1", "--yes", "--json"))).toBe("done");
+  const undone = await rig.belt(...undo);
+  expect(endingOf(undone), undone.stdout + undone.stderr).toBe("done");
+  expect(await keys()).toEqual(how === "deleted" ? before : { ...before, debug: false });
+  expect((await rig.belt("status")).code).toBe(0);
+});
+
+it("an engine that does not start with its previous settings keeps its present ones, and stays in service", async () => {
+  await machines[0].script(`sed -i '1a "seccomp-profile": "/none-such.json",' /etc/docker/daemon.json`);
+  await rig.describe(`engine: { daemon: { seccomp-profile: unconfined } }\n${groups}`);
+  expect(endingOf(await rig.belt("bootstrap", "node1", "--yes", "--json"))).toBe("done");
+  const undone = await rig.belt(...undo);
+  expect(failuresOf(undone), undone.stdout + undone.stderr).toEqual(["node1 configure engine.unfit"]);
+  expect(undone.stdout).toMatch(/node1 keeps its present settings.*none-such.json.*then run: belt up/s);
+  const node = ["docker", "node", "inspect", "node1", "--format", "{{.Status.State}} {{.Spec.Availability}}"];
+  expect((await rig.belt(...node)).stdout.trim()).toBe("ready active");
+  await rig.describe(groups);
+  expect(endingOf(await rig.up())).toBe("done");
+  expect(await machines[0].script("cat /etc/docker/daemon.json")).not.toContain("seccomp");
+});
+
 it("undo restores the only manager, although no manager answers", async () => {
   const manager = "groups:\n  managers: { role: manager, machines: mg1 }\n";
   await using alone = await openRig("un-do-one", manager);

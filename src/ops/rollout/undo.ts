@@ -14,6 +14,7 @@ import type { SwarmNode } from "../../swarm/engine.ts";
 import { isAlive, isMember } from "../../swarm/members.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
+import { BeltError } from "../../util/errors.ts";
 import { noteSettings } from "../membership/reach-again.ts";
 import { giveKey } from "../membership/unlock.ts";
 import { admitTasks, faultOf } from "./health.ts";
@@ -29,8 +30,9 @@ const returnMs = 60_000;
  * Brings engines back to the packages and settings that they had before a rollout.
  *
  * @param since when that rollout was started.
+ * @param results absent for a preview.
  */
-export function engineReturns(context: ClusterContext, since: string): UpgradeKind {
+export function engineReturns(context: ClusterContext, since: string, results: RunResults | undefined): UpgradeKind {
   const found = new Map<Machine["id"], KeptEngine>();
   return {
     phase: "engine",
@@ -47,7 +49,7 @@ export function engineReturns(context: ClusterContext, since: string): UpgradeKi
     apply: async (view, signal) => {
       const kept = found.get(view.machine.id);
       if (kept) await noteSettings(context, view, kept.label, signal); // the next plan shows again what differs from the file
-      return await restore(context, view.machine, { kept, since }, signal);
+      return await restore(context, view.machine, { kept, since, results }, signal);
     },
   };
 }
@@ -109,7 +111,7 @@ export async function restoreBroken(context: ClusterContext, request: Undoing, s
     phase: "engine",
     guard: "restart-engine",
     method: ({ name }) => (broken.get(name)?.isDown ? "together" : "alone"),
-    apply: ({ name, machine }) => restore(context, machine, { kept: broken.get(name), since }, signal),
+    apply: ({ name, machine }) => restore(context, machine, { kept: broken.get(name), since, results }, signal),
   };
   const due = targets.filter(({ name }) => broken.has(name));
   // The restart of a manager that the swarm has lost already uses up no spare one.
@@ -117,7 +119,7 @@ export async function restoreBroken(context: ClusterContext, request: Undoing, s
   const runner = new Runner(context, kind, { ...request, acceptNoSpare }, results);
   await runner.enlist(names, signal);
   await runner.run(rollOrder(due.map((view) => ({ ...view, node: undefined }))), signal); // a dead engine stops no tasks
-  if (results.failures.length > 0 || context.journal.state.swarmId === undefined) return results.failures.length === 0;
+  if (runner.failed.size > 0 || context.journal.state.swarmId === undefined) return runner.failed.size === 0;
   const hasManager = due.some(({ role, node }) => role === "manager" || node !== undefined);
   const wait = { ms: hasManager ? returnMs : 0, everyMs: 250, what: "the restored nodes are not back in the swarm" };
   let isNoted = false;
@@ -137,20 +139,49 @@ export async function restoreBroken(context: ClusterContext, request: Undoing, s
   return true;
 }
 
-/** @param kept absent if an interrupted command has only its end to do. */
+/** Lets the next plan inspect the machines on which an undo has failed: their labels name settings that they may not have. */
+export async function forgetSettings(
+  context: ClusterContext,
+  names: ReadonlySet<string>,
+  signal: AbortSignal,
+): Promise<void> {
+  if (names.size === 0) return;
+  const fault = await faultOf(async () => {
+    for (const view of (await observe(context, true, signal)).machines)
+      if (names.has(view.name)) await noteSettings(context, view, "", signal);
+  }, signal);
+  if (fault) emit(context, { event: "note", message: `the next plan may miss changed settings: ${fault.message}` });
+}
+
+interface Return {
+  /** Absent if an interrupted command has only its end to do. */
+  readonly kept: KeptEngine | undefined;
+  readonly since: string;
+  readonly results: RunResults | undefined;
+}
+
+/** An engine that refuses its previous settings is reported, not thrown: it runs, and its node must return to service. */
 async function restore(
   context: ClusterContext,
   machine: Machine,
-  { kept, since }: { readonly kept: KeptEngine | undefined; readonly since: string },
+  { kept, since, results }: Return,
   signal: AbortSignal,
 ): Promise<string> {
   const session = await reach(context, machine, signal);
   const packages = kept ? [upgradeEngine({ ...kept, isInstalled: kept.packages.length === 0, mayGoBack: true })] : [];
-  const steps = [inspectHost, ...packages, restoreEngine(since)];
+  let refusal: string | undefined;
+  const onRefused = (why: string): void => {
+    refusal = why;
+  };
+  const steps = [inspectHost, ...packages, restoreEngine({ rollout: since, daemonJson: kept?.daemonJson, onRefused })];
   await runSteps(context, { session, operation: "bootstrap", isNew: false }, steps, signal);
   // Its quorum may need the managers that are restored next.
   if ((await context.unlockKeys.read()).length > 0) await giveKey(context, session.engine, signal);
-  return kept ? describe(kept) : "";
+  if (refusal === undefined) return kept ? describe(kept) : "";
+  const message = `${machine.name} keeps its present settings, because its engine does not start with the previous ones: ${refusal}`;
+  const hint = "Put the settings that you want into the cluster file, then run: belt up";
+  await results?.fail(machine.name, "configure", new BeltError("engine.unfit", message, { hint }));
+  return kept ? describe({ ...kept, hasOtherSettings: false }) : "";
 }
 
 function describe(kept: KeptEngine): string {

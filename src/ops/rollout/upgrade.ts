@@ -38,7 +38,7 @@ import {
 } from "./packages.ts";
 import { closeRollout, namesOf, type RolloutKind, type RolloutOptions, Runner, type RunnerOptions } from "./runner.ts";
 import { laterElsewhere } from "./status.ts";
-import { engineReturns, onceRestored, restoreBroken } from "./undo.ts";
+import { engineReturns, forgetSettings, onceRestored, restoreBroken } from "./undo.ts";
 
 /** How many machines look for newer packages at a time. */
 const maxAtOnce = 16;
@@ -171,6 +171,7 @@ export async function upgradeMachines(
   const isReady =
     what !== "undo" || (await restoreBroken(context, { ...rollout, since: sinceOf(context, request) }, signal));
   const left = isReady ? await upgradeIn(context, { ...rollout, change }, signal) : approved;
+  if (what === "undo") await forgetSettings(context, results.failed, signal);
   await takeBack();
   if (left.length === 0) await context.journal.closeOpen(({ on }) => names.includes(on));
   // Nobody is to resume the interrupted commands whose rollouts were undone.
@@ -205,7 +206,7 @@ export async function upgradeIn(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const { results, change = { kind: "apply", replaces: false } } = request;
-  const upgrades = kindOf(context, request);
+  const upgrades = kindOf(context, request, results);
   const { observed, due, drained, found } = await findDue(context, upgrades, request, signal);
   const isBlind = request.what === "undo" && !observed.nodes; // without a manager, no task can move and no quorum is left to lose
   refuseBadEngines(enginesIn([...found.values()]), request);
@@ -236,8 +237,8 @@ function sinceOf({ journal }: ClusterContext, { since }: UpgradeTarget): string 
   return since ?? rolloutToUndo(journal.state.rollouts).startedAt;
 }
 
-function kindOf(context: ClusterContext, target: UpgradeTarget): UpgradeKind {
-  if (target.what === "undo") return engineReturns(context, sinceOf(context, target));
+function kindOf(context: ClusterContext, target: UpgradeTarget, results?: RunResults): UpgradeKind {
+  if (target.what === "undo") return engineReturns(context, sinceOf(context, target), results);
   return target.what === "engine" ? engineUpgrades(context, target.to) : hostUpgrades(context);
 }
 

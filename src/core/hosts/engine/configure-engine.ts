@@ -3,7 +3,7 @@ import { retry } from "../../../util/async/retry.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import type { HostFacts } from "../inspect/facts.ts";
 import { daemonJsonFile, serviceDropInFile, socketDropInFile, tlsGuardFile } from "../steps/paths.ts";
-import { type Fields, field, mustRunScript, runScript, type Script } from "../steps/script.ts";
+import { type Fields, field, mustRunScript, runScript, type Script, type ScriptResult } from "../steps/script.ts";
 import { type InspectContext, type Inspection, inspectingFirst, type Step, type StepContext } from "../steps/step.ts";
 import { applicationFor, keysAround, tlsAddress } from "./configuration.ts";
 import { type EngineFit, isUnconfigured, keptFit, mtusOf, newFit, requireFreeBridges, usualMtu } from "./engine-fit.ts";
@@ -184,10 +184,10 @@ async function runningContainers(context: StepContext, signal: AbortSignal): Pro
 }
 
 /** Runs a script that changes the engine's configuration and starts it. It ends as {@link applicationFailures} says. */
-export async function configureBy(context: StepContext, script: Script, signal: AbortSignal): Promise<void> {
+export async function configureBy(context: StepContext, script: Script, signal: AbortSignal): Promise<ScriptResult> {
   const { name } = context.machine;
   const result = await runScript(context.connection, { deadlineMs: 180_000, ...script }, signal);
-  if (result.code === 0) return;
+  if (result.code === 0) return result;
   if (result.code === applicationFailures.configurationRefused) {
     throw new BeltError(
       "engine.unfit",

@@ -73,6 +73,23 @@ export function mergeDaemonJson(current: DaemonKeys, owned: DaemonKeys, desired:
   return { merged: { ...Object.fromEntries(kept), ...desired }, owned: Object.fromEntries(ours) };
 }
 
+/** A daemon.json that was saved before a rollout, and our keys of then and of now. */
+export interface SavedKeys {
+  readonly saved: DaemonKeys;
+  readonly ownedThen: DaemonKeys;
+  readonly ownedNow: DaemonKeys;
+}
+
+/**
+ * The keys to restore. A file that had been deleted or overwritten under the running engine gets our keys back. The data root stays
+ * where it is: at a former one, the node would go back in time.
+ */
+export function keysToRestore({ saved, ownedThen, ownedNow }: SavedKeys): DaemonKeys {
+  const lacksTls = Object.keys(tlsKeys).some((key) => key in ownedThen && !(key in saved));
+  const isLost = lacksTls || Object.keys(saved).length === 0;
+  return { ...saved, ...(isLost && ownedThen), ...("data-root" in ownedNow && { "data-root": ownedNow["data-root"] }) };
+}
+
 /** A key that conflicts with beltkit's configuration. */
 export interface KeyConflict {
   readonly key: string;

@@ -1,8 +1,10 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Connection } from "../../../ssh/connection.ts";
 import { BeltError } from "../../../util/errors.ts";
 import type { RuntimeChange } from "../../plan/engine-upgrade.ts";
 import { upstreamOf } from "../../plan/engine-versions.ts";
 import { runtimeIn, runtimePackages } from "../packages/runtime.ts";
+import { contentFunction, writeLines } from "../steps/file-scripts.ts";
 import {
   appliedFile,
   authorityFile,
@@ -19,9 +21,11 @@ import {
   socketDropInFile,
   tlsGuardFile,
 } from "../steps/paths.ts";
-import { field, mustRunScript } from "../steps/script.ts";
+import { decodedField, type Fields, field, mustRunScript } from "../steps/script.ts";
 import { changing, inspectingFirst, type Step } from "../steps/step.ts";
 import { configureBy } from "./configure-engine.ts";
+import { type DaemonKeys, jsonText, keysToRestore, parseKeys } from "./daemon-json.ts";
+import { lastLog } from "./engine-log.ts";
 import { engineFunctions, removeFolderOf } from "./engine-unit.ts";
 
 /** The files that configuring an engine changes. */
@@ -29,6 +33,19 @@ const files = [
   ...[daemonJsonFile, ownedFile, tlsGuardFile, socketDropInFile, serviceDropInFile, proxyFile],
   ...[authorityFile, certificateFile, keyFile, issuedFile],
 ].join(" ");
+
+/** Their copies from before a rollout, and from before its undo. */
+const savedFiles = `${keptFolder}/files`;
+const presentFiles = `${keptFolder}/present`;
+
+const copyFunction = `
+copy_to() { # folder
+  rm -rf "$1" && mkdir -m 700 "$1" || return
+  for file in ${files}; do
+    [ -e "$file" ] || continue
+    mkdir -p "$(dirname "$1$file")" && cp -pL "$file" "$1$file" || return # with --parents, Debian 12's cp fails
+  done
+}`;
 
 /** A rollout, by the time at which it was started, and the label with the digest of the node's settings before it. */
 export interface BeforeRollout {
@@ -60,15 +77,10 @@ listed() { dpkg-query -W -f '\${db:Status-Status} \${Package}=\${Version}\\n' "$
 installed() { listed docker.io docker-cli docker-ce docker-ce-cli; }`;
 
 /** The folder appears at once, so it is never half of what there was. */
-const keepScript = `${listPackages}
+const keepScript = `${listPackages}${copyFunction}
 [ "$(cat ${keptFolder}/rollout 2>/dev/null)" != "$1" ] || return 0
 rm -rf ${keptFolder} ${keptFolder}.new
-mkdir -p ${folder} && mkdir -m 700 ${keptFolder}.new ${keptFolder}.new/files || exit 1
-for file in ${files}; do
-  [ -e "$file" ] || continue
-  copy=${keptFolder}.new/files$file # with --parents, Debian 12's cp fails
-  mkdir -p "$(dirname "$copy")" && cp -pL "$file" "$copy" || exit 1
-done
+mkdir -p ${folder} && mkdir -m 700 ${keptFolder}.new && copy_to ${keptFolder}.new/files || exit 1
 installed >${keptFolder}.new/packages
 printf %s "$2" >${keptFolder}.new/label
 printf %s "$1" >${keptFolder}.new/rollout
@@ -93,6 +105,8 @@ export interface KeptEngine {
   readonly runtime: readonly RuntimeChange[];
   readonly staying: readonly string[];
   readonly hasOtherSettings: boolean;
+  /** The text of daemon.json, if the saved one cannot be restored as it is. */
+  readonly daemonJson: string | undefined;
   /** Whether it does not run. */
   readonly isDown: boolean;
   readonly label: string;
@@ -139,12 +153,27 @@ export async function findKeptEngine(
     runtime,
     staying,
     hasOtherSettings,
+    daemonJson: correctedDaemonJson(fields),
     isDown,
     label: field(fields, "label"),
   };
 }
 
+function correctedDaemonJson(fields: Fields): string | undefined {
+  const keysOf = (key: string): DaemonKeys => {
+    try {
+      return parseKeys(decodedField(fields, key));
+    } catch {
+      return {}; // no engine has run with it
+    }
+  };
+  const saved = keysOf("saved");
+  const keys = keysToRestore({ saved, ownedThen: keysOf("ownedThen"), ownedNow: keysOf("ownedNow") });
+  return isDeepStrictEqual(keys, saved) ? undefined : jsonText(keys);
+}
+
 const findScript = `${listPackages}
+${contentFunction}
 [ "$(cat ${keptFolder}/rollout 2>/dev/null)" = "$1" ] || return 0
 now=$(installed)
 [ -e ${installingFile} ] || for one in $now; do say is "$one"; done # an install that was cut off is done again
@@ -164,46 +193,74 @@ for one in $(cat ${runtimeFile} 2>/dev/null); do
   else say staying "$one"; fi
 done
 for file in ${files}; do
-  if [ -e "${keptFolder}/files$file" ] || [ -e "$file" ]; then cmp -s "${keptFolder}/files$file" "$file" || say settings other; fi
+  if [ -e "${savedFiles}$file" ] || [ -e "$file" ]; then cmp -s "${savedFiles}$file" "$file" || say settings other; fi
 done
+content saved ${savedFiles}${daemonJsonFile}
+content ownedThen ${savedFiles}${ownedFile}
+content ownedNow ${ownedFile}
 systemctl -q is-active docker.service || say down yes
 say label "$(cat ${keptFolder}/label)"`;
+
+/** What {@link restoreEngine} needs. */
+export interface Restoring extends Pick<KeptEngine, "daemonJson"> {
+  readonly rollout: string;
+  /** Gets the engine's reason if it does not start with its previous settings, and runs with its present ones again. */
+  readonly onRefused: (why: string) => void;
+}
 
 /**
  * Brings the settings of an engine back, starts it, and forgets what it was: then it is as before the rollout. Does nothing if an
  * interrupted command did that already. Its node must not have tasks then.
  */
-export function restoreEngine(rollout: string): Step {
-  const script = { title: "restore the engine's previous settings", text: restoreScript, args: [rollout] };
+export function restoreEngine({ rollout, daemonJson, onRefused }: Restoring): Step {
+  const script = { title: "restore the engine's previous settings", text: restoreScript(daemonJson), args: [rollout] };
   return inspectingFirst({
     phase: "configure",
     title: "Former engine configuration",
     look: async () => ({
-      ...changing("as before the rollout", ["restore the engine's previous settings"], (context, signal) =>
-        configureBy(context, script, signal),
-      ),
+      ...changing("as before the rollout", [script.title], async (context, signal) => {
+        const { fields, output } = await configureBy(context, script, signal);
+        if (fields.has("refused")) onRefused(lastLog(output).text);
+      }),
       restarts: true,
     }),
   });
 }
 
-const restoreScript = `${engineFunctions}
+/** The saved files may have been edited under the running engine, which then never started with them. */
+const restoreScript = (daemonJson: string | undefined): string => `${engineFunctions}${copyFunction}
+start_with() { # folder
+  for file in ${files}; do
+    if ! [ -e "$1$file" ]; then
+      rm -f "$file"
+    elif ! cmp -s "$1$file" "$file"; then
+      mkdir -p "$(dirname "$file")"
+      cp -p "$1$file" "$file.beltkit-new" && settle "$file" || exit 1
+    fi
+  done
+  ${[socketDropInFile, serviceDropInFile].map(removeFolderOf).join("\n")}
+  systemctl daemon-reload
+  systemctl stop docker.socket docker.service 2>/dev/null
+  systemctl reset-failed docker.socket docker.service 2>/dev/null
+  systemctl start docker.socket 2>/dev/null
+  systemctl start docker.service 2>/dev/null
+}
 [ "$(cat ${keptFolder}/rollout 2>/dev/null)" = "$1" ] || return 0
+${daemonJson === undefined ? "" : writeLines(`${savedFiles}${daemonJsonFile}`, daemonJson).join("\n")}
+# An undo that was cut off has its copy already. On a full disk, it goes on without one.
+grep -qs pending ${appliedFile} || rm -rf ${presentFiles}
+[ -d ${presentFiles} ] || { copy_to ${presentFiles}.new && mv ${presentFiles}.new ${presentFiles}; }
 echo pending >${appliedFile}
-for file in ${files}; do
-  if ! [ -e "${keptFolder}/files$file" ]; then
-    rm -f "$file"
-  elif ! cmp -s "${keptFolder}/files$file" "$file"; then
-    mkdir -p "$(dirname "$file")"
-    cp -p "${keptFolder}/files$file" "$file.beltkit-new" && settle "$file" || exit 1
+if ! start_with ${savedFiles}; then
+  why=$(last_words docker)
+  if [ -d ${presentFiles} ] && ! diff -rq ${savedFiles} ${presentFiles} >/dev/null && start_with ${presentFiles}; then
+    say refused yes
+    printf '%s\\n' "$why"
+  else
+    rm -rf ${presentFiles}
+    start_with ${savedFiles} || not_started
   fi
-done
-${[socketDropInFile, serviceDropInFile].map(removeFolderOf).join("\n")}
-systemctl daemon-reload
-systemctl stop docker.socket docker.service 2>/dev/null
-systemctl reset-failed docker.socket docker.service 2>/dev/null
-systemctl start docker.socket 2>/dev/null
-systemctl start docker.service 2>/dev/null || not_started
+fi
 digest >${appliedFile}
 rm -f ${keptFolder}/rollout
 rm -rf ${keptFolder}`;

@@ -1,5 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { conflictsIn, desiredKeys, mergeDaemonJson } from "../../../../src/core/hosts/engine/daemon-json.ts";
+import {
+  conflictsIn,
+  desiredKeys,
+  keysToRestore,
+  mergeDaemonJson,
+} from "../../../../src/core/hosts/engine/daemon-json.ts";
 import { anyEngine, aProxy } from "../../../support/step-context.ts";
 
 const off = { ...anyEngine, api: "off" } as const;
@@ -72,5 +77,17 @@ describe("daemon.json", () => {
     ["live-restore that is off", { "live-restore": false }, anyEngine],
   ])("is taken with %s", (_, current, spec) => {
     expect(conflictsIn(current, {}, spec)).toEqual([]);
+  });
+});
+
+describe("the keys that an undo restores", () => {
+  const ours = { tlsverify: true, debug: true };
+  it.each([
+    ["are ours if the file had been deleted", {}, { debug: true }, {}, { debug: true }],
+    ["include ours if the file had been overwritten", { mtu: 1400 }, ours, {}, { mtu: 1400, ...ours }],
+    ["lack one that had been removed by hand", { tlsverify: true }, ours, ours, { tlsverify: true }],
+    ["keep a data root that has moved since", ours, ours, { "data-root": "/b" }, { ...ours, "data-root": "/b" }],
+  ])("%s", (_, saved, ownedThen, ownedNow, expected) => {
+    expect(keysToRestore({ saved, ownedThen, ownedNow })).toEqual(expected);
   });
 });
