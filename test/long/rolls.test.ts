@@ -119,9 +119,15 @@ async function rolled(
   ...flags: readonly string[]
 ): Promise<{ readonly managers: number; readonly margin: number }> {
   const margins: number[] = [];
+  const dips: string[] = [];
+  const began = performance.now();
   const look = async (): Promise<ReadonlyMap<string, string>> => {
     const all = await machines();
     const [running, { ids, members }] = await Promise.all([runningTasks(all), managers(all)]);
+    for (const [name, count] of Object.entries(replicas)) {
+      const now = countOf([...running.values()], name);
+      if (now < count) dips.push(`at ${Math.round(performance.now() - began)}: ${now} of ${name}`);
+    }
     margins.push(ids.length - (Math.floor(members / 2) + 1));
     return new Map([...running, ...ids.map((id) => [id, "manager"] as const)]);
   };
@@ -132,7 +138,8 @@ async function rolled(
   });
   if (up) console.log(`${what}: ${timesOf(up)}, ${samples} looks`);
   const { manager = 0, ...services } = least;
-  expect(services).toEqual(replicas);
+  const history = await rig.belt("docker", "service", "ps", "--no-trunc", ...Object.keys(replicas));
+  expect(services, [...dips, history.stdout, up?.stdout].join("\n")).toEqual(replicas);
   expect(samples).toBeGreaterThan(50);
   // A look takes time, in which a member may come or go: a margin counts once two looks in a row agree on it.
   const margin = Math.min(...margins.slice(1).map((now, index) => Math.max(now, margins[index] ?? now)));
