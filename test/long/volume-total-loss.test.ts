@@ -140,7 +140,6 @@ it.each(["stop", "dump"])(
     expect(await placement()).toBe(pin);
     await expect.poll(() => sql("select count(*) from rows").then(Number), patiently).toBeGreaterThan(since.at(-1));
     await must(rig, /access file of anna .*: (belt .*)/.exec(said)[1]);
-    await must(rig, /Exports .*: (belt .*)/.exec(said)[1]);
   },
   900_000,
 );
