@@ -84,6 +84,19 @@ describe("a service that someone else changes meanwhile", () => {
     expect(await listed()).toMatchObject({ services: [{ ready: 1, desired: 1 }], revisions: [{ state: "good" }] });
   });
 
+  it("may lose its task on a node that is drained, if it is global", async () => {
+    waiting.looks[2] = () =>
+      changeSwarm(({ nodes, tasks }) => {
+        const { id } = nodes.at(-1);
+        return {
+          nodes: nodes.map((node) => (node.id === id ? { ...node, availability: "drain" } : node)),
+          tasks: tasks.map((task) => (task.nodeId === id ? { ...task, desired: "shutdown", state: "shutdown" } : task)),
+        };
+      });
+    await deploy({ web: app(1, { deploy: { mode: "global" } }) });
+    expect(await listed()).toMatchObject({ revisions: [{ state: "good" }] });
+  });
+
   it("may be restarted during a rollback, and then matches its files", async () => {
     await deploy({ web: app(1) });
     await deploy({ web: app(2) });

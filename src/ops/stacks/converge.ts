@@ -267,7 +267,8 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
   const waiting = poll(context.deps, { ms, everyMs: 500, what }, signal, async () => {
     sample = await sampleStack(signal, undefined, { nodes, replaced });
     const nowMs = clock.elapsed();
-    if (nowMs - nodesMs > 10_000) {
+    // A global service looks stuck if one of its nodes has been drained since they were listed.
+    if (nowMs - nodesMs > 10_000 || courses.some(({ name }) => sample.verdicts.get(name)?.state === "stuck")) {
       [nodes, nodesMs] = [await managers.nodes.list(signal), nowMs];
       const unplaced = courses.filter(({ verdict }) => verdict?.state === "unplaced" && awaited.graceMs === undefined);
       const mayGrow = unplaced.length > 0 ? await mayGrowFor(context, managers, signal) : () => false;
