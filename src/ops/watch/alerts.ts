@@ -13,6 +13,8 @@ export type News = Pick<Alert, "condition" | "event" | "key" | "outcome" | "stat
 export interface Wrong {
   /** The text of what is worth an alert, by its key. */
   readonly conditions: ReadonlyMap<string, string>;
+  /** The keys of what clients notice, which is alerted even while a command holds the lock. */
+  readonly urgent?: ReadonlySet<string>;
   /** Whether a subject is not known to be well again, even without a condition. */
   readonly lasts: (subject: string) => boolean;
 }

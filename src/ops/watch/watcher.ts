@@ -511,7 +511,7 @@ export class Watcher implements AsyncDisposable {
     return wrongIn(decision, known, this.#timers);
   }
 
-  /** Records the heartbeat and the alerts, and drops outdated entries. Under an operator's lock, only alerts on services begin. */
+  /** Records the heartbeat and the alerts, and drops outdated entries. Under an operator's lock, only urgent alerts begin. */
   async #keepRecord(
     { manager, record, nowMs, busy, isOwnWork }: Round,
     { watched, wrong, isStale }: Pick<Decision, "watched"> & { readonly wrong: Wrong; readonly isStale: boolean },
@@ -531,7 +531,7 @@ export class Watcher implements AsyncDisposable {
       const isRepaired = (key: string): boolean =>
         Object.keys(before.attempts).some((name) => subjectOf(key).endsWith(` ${name}`));
       const isTold = ({ key, state }: News): boolean =>
-        !busy || (state === "begins" && (isOwnWork ? !isRepaired(key) : key.startsWith("services ")));
+        !busy || (state === "begins" && (isOwnWork ? !isRepaired(key) : wrong.urgent?.has(key) === true));
       return {
         ...withHeartbeat(before, { id: this.#id, who: `${deps.username} on ${deps.hostname}`, nowMs }),
         ...(isCurrent && !busy && settled(before, watched, { timers, forgetMs })),

@@ -54,10 +54,18 @@ export function wrongIn({ alerts, watched, due, lasting }: Decision, known: Know
     name === "managers" ||
     (name === "nodes" &&
       (!rung || rung === "provider" || (rung !== "quorum" && machines.some((one) => unwell.has(one)))));
-  const others = health
+  const alerted = health
     .filter(({ code }) => !unalerted.includes(code))
-    .filter((one) => !isOfMachine(one) && (one.kind !== "unknown" || one.name === "backup"))
-    .map((one) => [keyOf(one), findingLine(one)] as const);
+    .filter((one) => !isOfMachine(one) && (one.kind !== "unknown" || one.name === "backup"));
+  const others = alerted.map((one) => [keyOf(one), findingLine(one)] as const);
+  // For clients it is one outage, whatever its cause and its machines are by now.
+  const ofBalancer = alerted.filter(({ name, kind }) => name === "balancer" && kind === "problem");
+  const outage = new Set(ofBalancer.map(keyOf));
+  const isDue = (key: string): boolean => timers.ageMs(outage.has(key) ? "balancer" : key) >= alertAfterMs;
+  const urgent = [
+    ...alerted.filter(({ name }) => name === "services"),
+    ...ofBalancer.filter(({ code }) => code === "balancer.no-targets" || code === "balancer.check-fails"),
+  ];
   const hindered = due
     .filter(({ action }) => hindrance && action !== "add" && action !== "remove")
     .map((one) => [alertKey(one), `${one.reason}; ${hindrance}`] as const);
@@ -69,7 +77,11 @@ export function wrongIn({ alerts, watched, due, lasting }: Decision, known: Know
   const subjects = new Set([...found.map(([key]) => key), ...lasting, ...known.lasting]);
   const areBackupsUnknown = health.some(({ code, subject }) => code === "backup.unknown" && subject === "volumes");
   return {
-    conditions: new Map([...explained, ...more, ...found.filter(([key]) => timers.ageMs(key) >= alertAfterMs)]),
-    lasts: (subject) => subjects.has(subject) || (areBackupsUnknown && subject.startsWith("backup ")),
+    conditions: new Map([...explained, ...more, ...found.filter(([key]) => isDue(key))]),
+    urgent: new Set(urgent.map(keyOf)),
+    lasts: (subject) =>
+      subjects.has(subject) ||
+      (outage.size > 0 && subject.startsWith("balancer ")) ||
+      (areBackupsUnknown && subject.startsWith("backup ")),
   };
 }

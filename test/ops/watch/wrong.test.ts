@@ -1,0 +1,30 @@
+import { expect, it } from "vitest";
+import { conditionOf } from "../../../src/ops/doctor/condition.ts";
+import { Timers } from "../../../src/ops/watch/timers.ts";
+import { wrongIn } from "../../../src/ops/watch/wrong.ts";
+import { belt, problem, warning } from "../../../src/util/finding.ts";
+
+/** What is wrong in rounds that are a minute apart, each with these findings. */
+function rounds(...all) {
+  const timers = new Timers();
+  const decision = { alerts: new Map(), watched: [], due: [], lasting: [] };
+  return all.map((findings, minute) => {
+    timers.advance(minute * 60_000);
+    return wrongIn(decision, { health: findings.map(conditionOf), more: [], lasting: [] }, timers);
+  });
+}
+
+const stopped = problem("balancer.proxy-stopped", ["lb1"], "stopped", belt("up"));
+const failing = (names, kind = problem) => kind("balancer.check-fails", names, "fails", belt("docker service ls"));
+
+it("a balancer's outage is alerted after two minutes and stays open, while its cause and its targets change", () => {
+  const [, early, due, changed, over] = rounds([stopped], [failing(["a", "b"])], [failing(["a"])], [stopped], []);
+  expect([early, due].map(({ conditions }) => conditions.size)).toEqual([0, 1]);
+  const [key] = due.conditions.keys();
+  expect([changed.lasts(key), over.lasts(key)]).toEqual([true, false]);
+});
+
+it("what a rollout does to one of the balancer's machines or targets is not urgent", () => {
+  const all = rounds([failing(["a"])], [failing(["a"], warning)], [stopped]);
+  expect(all.map(({ urgent }) => urgent.size)).toEqual([1, 0, 0]);
+});
