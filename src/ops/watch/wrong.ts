@@ -60,12 +60,11 @@ export function wrongIn({ alerts, watched, due, lasting }: Decision, known: Know
   const others = alerted.map((one) => [keyOf(one), findingLine(one)] as const);
   // For clients it is one outage, whatever its cause and its machines are by now.
   const ofBalancer = alerted.filter(({ name, kind }) => name === "balancer" && kind === "problem");
-  const outage = new Set(ofBalancer.map(keyOf));
-  const isDue = (key: string): boolean => timers.ageMs(outage.has(key) ? "balancer" : key) >= alertAfterMs;
-  const urgent = [
-    ...alerted.filter(({ name }) => name === "services"),
-    ...ofBalancer.filter(({ code }) => code === "balancer.no-targets" || code === "balancer.check-fails"),
-  ];
+  const balancerMs = ofBalancer.length > 0 ? timers.ageMs("balancer") : 0;
+  const outage = ofBalancer
+    .filter(({ code }) => code === "balancer.no-targets" || code === "balancer.check-fails")
+    .map(keyOf);
+  const isDue = (key: string): boolean => (outage.includes(key) ? balancerMs : timers.ageMs(key)) >= alertAfterMs;
   const hindered = due
     .filter(({ action }) => hindrance && action !== "add" && action !== "remove")
     .map((one) => [alertKey(one), `${one.reason}; ${hindrance}`] as const);
@@ -78,10 +77,10 @@ export function wrongIn({ alerts, watched, due, lasting }: Decision, known: Know
   const areBackupsUnknown = health.some(({ code, subject }) => code === "backup.unknown" && subject === "volumes");
   return {
     conditions: new Map([...explained, ...more, ...found.filter(([key]) => isDue(key))]),
-    urgent: new Set(urgent.map(keyOf)),
+    urgent: new Set([...outage, ...alerted.filter(({ name }) => name === "services").map(keyOf)]),
     lasts: (subject) =>
       subjects.has(subject) ||
-      (outage.size > 0 && subject.startsWith("balancer ")) ||
+      (outage.length > 0 && subject.startsWith("balancer ")) ||
       (areBackupsUnknown && subject.startsWith("backup ")),
   };
 }

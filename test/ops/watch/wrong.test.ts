@@ -18,7 +18,13 @@ const stopped = problem("balancer.proxy-stopped", ["lb1"], "stopped", belt("up")
 const failing = (names, kind = problem) => kind("balancer.check-fails", names, "fails", belt("docker service ls"));
 
 it("a balancer's outage is alerted after two minutes and stays open, while its cause and its targets change", () => {
-  const [, early, due, changed, over] = rounds([stopped], [failing(["a", "b"])], [failing(["a"])], [stopped], []);
+  const [, early, due, changed, over] = rounds(
+    [stopped],
+    [failing(["a", "b"])],
+    [failing(["a"])],
+    [failing(["b"])],
+    [],
+  );
   expect([early, due].map(({ conditions }) => conditions.size)).toEqual([0, 1]);
   const [key] = due.conditions.keys();
   expect([changed.lasts(key), over.lasts(key)]).toEqual([true, false]);
