@@ -1,6 +1,7 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { expect, it } from "vitest";
 import { folderStore } from "../../src/state/folder-store.ts";
+import { readOnly } from "../../src/util/read-only.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
 import { withSwarm } from "../support/swarm/state.ts";
 import { mustHave } from "../support/world/host.ts";
@@ -75,6 +76,17 @@ it("an engine that runs no containers blocks every later rollout until it is und
     `activate ${canary}`,
   ]);
   expect(await restart(world, others)).toMatchObject({ kind: "done" });
+});
+
+it("a dry run is blocked by an unhealthy machine too, in every operator's folder", async () => {
+  const { world, others } = await openBroken();
+  await using _ = world;
+  const stop = new AbortController();
+  const dryRun = () =>
+    world.with((cluster) => readOnly(stop, () => cluster.machines.restart(others, accepting, stop.signal)));
+  await expect(dryRun()).rejects.toMatchObject({ code: "guard.unhealthy" });
+  await asAnotherOperator(world);
+  await expect(dryRun()).rejects.toMatchObject({ code: "guard.unhealthy" });
 });
 
 it("undo needs no manager", async () => {

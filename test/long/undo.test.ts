@@ -148,6 +148,20 @@ it("an engine that does not start with its previous settings keeps its present o
   expect(await machines[0].script("cat /etc/docker/daemon.json")).not.toContain("seccomp");
 });
 
+it("an engine that was down is tested with its new settings, and a corrected file repairs it", async () => {
+  await machines[0].script("systemctl stop docker.socket docker.service");
+  await rig.describe(`engine: { daemon: { log-driver: fluentd } }\n${groups}`);
+  expect(failuresOf(await rig.up())).toContain("node1 configure engine.unfit");
+  expect(await rig.belt("restart", "--engine", "mg1", "--dry-run")).toMatchObject({
+    code: 4,
+    stderr: expect.stringContaining("has not been healthy"),
+  });
+  await rig.describe(groups);
+  const up = await rig.up();
+  expect(endingOf(up), up.stdout + up.stderr).toBe("done");
+  expect((await rig.belt("docker", "node", "ls")).stdout).not.toContain("Pause");
+});
+
 it("undo restores the only manager, although no manager answers", async () => {
   const manager = "groups:\n  managers: { role: manager, machines: mg1 }\n";
   await using alone = await openRig("un-do-one", manager);

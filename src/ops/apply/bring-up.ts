@@ -231,7 +231,8 @@ async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Pro
       facts && { ...shared, session, node, facts, existed, canRecover, settings, before: reading?.outside };
     const membership = entry && (await enterSwarm(entry, signal));
     await rememberAddress(context, machine);
-    await concludeMachine(context, { machine, results }, signal);
+    const isUnproven = facts?.hasUntestedSettings === true;
+    await concludeMachine(context, { machine, isNode: node !== undefined, isUnproven, results }, signal);
     const worker =
       entry && membership?.role === "worker"
         ? { machine, address: advertiseAddress(context.spec.swarm.advertise, machine, entry.facts) }

@@ -36,9 +36,8 @@ import { guardEvictions } from "../drain/evictions.ts";
 import { guardNewManagers } from "../membership/engine-guard.ts";
 import { secondSwarm } from "../membership/mark-rebuilt.ts";
 import { takenPools } from "../membership/swarm-pools.ts";
-import { refuseUnhealthy } from "../rollout/health.ts";
+import { previewHealthGuard } from "../rollout/health.ts";
 import { closedWindow, requireWindow, rollOrder, withinLimit } from "../rollout/order.ts";
-import { rolloutStatus, unprovenElsewhere } from "../rollout/status.ts";
 import { guardRemoval } from "../volumes/guard-removal.ts";
 import { nodesAhead } from "./services-ahead.ts";
 
@@ -346,17 +345,11 @@ function nodesToRoll(subject: Subject): readonly PresentView[] {
   return rollOrder(views.filter(isPresent).filter(({ node }) => node));
 }
 
-/**
- * Refuses a rollout while an earlier change has left a machine unhealthy. Skipped if this run changes that machine, which may be the
- * fix, or if another command's rollout is still under way.
- */
 async function earlierChangesAreHealthy(subject: Subject, signal: AbortSignal): Promise<void> {
   const { context, changes } = subject;
   if (nodesToRoll(subject).length === 0) return;
-  const unproven = await unprovenElsewhere(context, signal);
-  const suspects = [...context.journal.state.lacking.keys(), ...unproven];
-  if (suspects.length === 0 || changes.some(({ machine }) => suspects.includes(machine))) return;
-  if ((await rolloutStatus(context, signal))?.state !== "under way") await refuseUnhealthy(context, unproven, signal);
+  const names = changes.map(({ machine }) => machine);
+  await previewHealthGuard(context, names, signal);
 }
 
 function enoughStayAvailable(subject: Subject): void {

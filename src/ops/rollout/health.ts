@@ -23,9 +23,11 @@ import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { MachineName, NodeId } from "../../util/names.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
+import { inspecting } from "../../util/read-only.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { changeEach, isUnfit, pausedAsUnfit, unpaused } from "../drain/move-tasks.ts";
 import { findUndoable } from "./history.ts";
+import { isRolloutUnderWay, unprovenElsewhere } from "./status.ts";
 
 /** How long a container may fail to run: the engine's log collector may be a task that has yet to start. */
 const containerMs = 20_000;
@@ -70,19 +72,29 @@ async function lastingFault(
   return fault;
 }
 
-/**
- * Ends the bootstrap of a machine: it is ready, unless it is still not healthy since an earlier change. One that stays paused for
- * that has failed.
- */
+/** A machine at the end of its bootstrap. */
+interface Bootstrapped {
+  readonly machine: Machine;
+  readonly isNode: boolean;
+  /** Whether its engine got other settings outside of a rollout's steps. */
+  readonly isUnproven: boolean;
+  readonly results: RunResults;
+}
+
+/** Reports a machine as ready, unless it is not healthy since a change. A node that stays paused for that has failed. */
 export async function concludeMachine(
   context: LiveCluster,
-  { machine, results }: { readonly machine: Machine; readonly results: RunResults },
+  { machine, isNode, isUnproven, results }: Bootstrapped,
   signal: AbortSignal,
 ): Promise<void> {
   const { name } = machine;
+  // Marked only after a failure, and only a node: the mark holds up the rollout of all others.
+  const first = isUnproven ? await faultOf(() => checkContainer(context, machine, signal), signal) : undefined;
+  if (first && isNode) await markUnhealthy(context, name);
+  else if (first) emit(context, { event: "note", machine: name, message: first.message });
   const fault = await faultSinceChange(context, machine, signal, containerMs); // its engine may have just started
   if (!fault) await results.ready(name);
-  else if (fault.code === "engine.unfit") await results.fail(name, "configure", fault);
+  else if (isNode && fault.code === "engine.unfit") await results.fail(name, "configure", fault);
   else
     emit(context, {
       event: "note",
@@ -339,16 +351,21 @@ export async function requireHealthy(
   for (const machine of [...lacking.keys()]) await context.journal.record({ kind: "lacking", machine, tasks: {} });
 }
 
-/**
- * The checks of {@link requireHealthy}, which record nothing.
- *
- * @param unproven more machines to check than the journal names.
- */
-export async function refuseUnhealthy(
+/** {@link requireHealthy} for a plan or a dry run: it records nothing, and is skipped while another command's rollout is under way. */
+export async function previewHealthGuard(
   context: LiveCluster,
-  unproven: readonly string[],
+  names: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
+  const unproven = await unprovenElsewhere(context, signal);
+  const suspects = [...context.journal.state.lacking.keys(), ...unproven];
+  if (suspects.length === 0 || names.some((name) => suspects.includes(name))) return;
+  if (await isRolloutUnderWay(context, signal)) return;
+  await inspecting(() => refuseUnhealthy(context, unproven, signal));
+}
+
+/** @param unproven more machines to check than the journal names. */
+async function refuseUnhealthy(context: LiveCluster, unproven: readonly string[], signal: AbortSignal): Promise<void> {
   const { lacking } = context.journal.state;
   const suspects = [...new Set([...lacking.keys(), ...unproven])];
   const machines = await machinesByName(context, signal);

@@ -20,6 +20,7 @@ import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { MachineName } from "../../util/names.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
+import { isReadOnly } from "../../util/read-only.ts";
 import { bringBackOn } from "../drain/bring-back.ts";
 import { withDataOn } from "../drain/data-guard.ts";
 import { readWorkload } from "../drain/move-tasks.ts";
@@ -30,6 +31,7 @@ import {
   faultOf,
   markUnhealthy,
   onlyOn,
+  previewHealthGuard,
   readBaseline,
   recheck,
   recordFailing,
@@ -220,6 +222,8 @@ export class Runner {
     const [first] = targets;
     if (!first) return;
     requireWindow(first.name, this.#closedWindow(first.group));
+    // A dry run ends at the first record, which the guard itself may write.
+    if (isReadOnly() && this.#needsHealth(targets)) await previewHealthGuard(this.#context, namesOf(targets), signal);
     await this.#importUnproven(signal);
     await recheck(this.#context, namesOf(targets.filter((view) => protective.has(this.#kind.method(view)))), signal);
     await this.#requireHealthy(targets, signal);
@@ -272,9 +276,12 @@ export class Runner {
   }
 
   /** A machine that is not in service has nothing to lose. */
+  #needsHealth(views: readonly PresentView[]): boolean {
+    return !this.#policy.repairs && views.some((view) => protective.has(this.#kind.method(view)));
+  }
+
   async #requireHealthy(views: readonly PresentView[], signal: AbortSignal): Promise<void> {
-    if (!this.#policy.repairs && views.some((view) => protective.has(this.#kind.method(view))))
-      await requireHealthy(this.#context, namesOf(views), signal);
+    if (this.#needsHealth(views)) await requireHealthy(this.#context, namesOf(views), signal);
   }
 
   /** Without `pauseOnFailure`, other workers follow a failure that has cost neither a machine's health nor tasks. */

@@ -187,7 +187,20 @@ export async function laterElsewhere(
 }
 
 /** What the journal, the swarm and the locks say about the last rollout; `undefined` if there was none. Changes nothing. */
-export async function rolloutStatus(context: ClusterContext, signal: AbortSignal): Promise<RolloutStatus | undefined> {
+export function rolloutStatus(context: ClusterContext, signal: AbortSignal): Promise<RolloutStatus | undefined> {
+  return readStatus(context, signal, (rollout, targets) => argumentsFor(context, rollout, targets));
+}
+
+/** Whether a command of any folder is running a rollout now. */
+export async function isRolloutUnderWay(context: LiveCluster, signal: AbortSignal): Promise<boolean> {
+  return (await readStatus(context, signal))?.state === "under way";
+}
+
+async function readStatus(
+  context: LiveCluster,
+  signal: AbortSignal,
+  nextOf?: (rollout: Rollout, targets: readonly string[]) => RolloutStatus["next"],
+): Promise<RolloutStatus | undefined> {
   const folder = await context.lock.place.read();
   // The journal tells most of it, even if neither the provider nor the swarm answers.
   const machines = await machinesByName(context, signal).catch(() => signal.throwIfAborted());
@@ -217,7 +230,7 @@ export async function rolloutStatus(context: ClusterContext, signal: AbortSignal
     pausing: state === "under way" ? holder?.pause : undefined,
     undo: undoIn(context),
     resumable: canResume ? { change, targets, options, ...(only && { only }) } : undefined,
-    next: canResume ? argumentsFor(context, rollout, targets) : undefined,
+    next: canResume ? nextOf?.(rollout, targets) : undefined,
   };
 }
 

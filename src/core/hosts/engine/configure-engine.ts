@@ -58,6 +58,9 @@ export const configureEngine: Step = inspectingFirst({
         restarts: application.restart && context.facts.engineActive,
         act: async (acting, inner) => {
           const wasDisabled = runsDisabled(fields, acting.facts);
+          const isRolled = acting.facts.engineActive && acting.facts.swarmState;
+          if (!isRolled && application.daemonJson !== undefined && field(fields, "applied") === "yes")
+            acting.facts = { ...acting.facts, hasUntestedSettings: true };
           const effect = await bringUpAll(acting, application, inner);
           if (wasDisabled && effect === "changed") acting.note("docker.service was disabled; it starts at boot now");
           if (application.proxy.kind === "write") await tryProxy(acting, inner);

@@ -90,6 +90,8 @@ export interface HostFacts {
   readonly ports?: HostPorts | undefined;
   /** The MTU for which its engine was fitted; absent until its configuration was read, and if it never was fitted. */
   readonly fittedMtu?: number | undefined;
+  /** Whether a configured engine has just got another daemon.json outside of a rollout, because it was down or in no swarm. */
+  readonly hasUntestedSettings?: boolean;
   /** The bridge to make before it joins a swarm; absent until its configuration was read, and if the engine's own is right. */
   readonly gateway?: Gateway | undefined;
 }
