@@ -128,8 +128,10 @@ it.each([
   const before = await keys();
   await machines[0].script(edit);
   expect(endingOf(await rig.belt("bootstrap", "node1", "--yes", "--json"))).toBe("done");
+  await machines[0].script("chmod 600 /etc/docker/daemon.json");
   const undone = await rig.belt(...undo);
   expect(endingOf(undone), undone.stdout + undone.stderr).toBe("done");
+  expect(await machines[0].script("stat -c %a /etc/docker/daemon.json")).toMatch(/^600\b/);
   expect(await keys()).toEqual(how === "deleted" ? before : { ...before, debug: false });
   expect((await rig.belt("status")).code).toBe(0);
 });
@@ -140,6 +142,7 @@ it("an engine that does not start with its previous settings keeps its present o
   expect(endingOf(await rig.belt("bootstrap", "node1", "--yes", "--json"))).toBe("done");
   const undone = await rig.belt(...undo);
   expect(failuresOf(undone), undone.stdout + undone.stderr).toEqual(["node1 configure engine.unfit"]);
+  expect(undone.code).toBe(3);
   expect(undone.stdout).toMatch(/node1 keeps its present settings.*none-such.json.*then run: belt up/s);
   const node = ["docker", "node", "inspect", "node1", "--format", "{{.Status.State}} {{.Spec.Availability}}"];
   expect((await rig.belt(...node)).stdout.trim()).toBe("ready active");
@@ -160,6 +163,44 @@ it("an engine that was down is tested with its new settings, and a corrected fil
   const up = await rig.up();
   expect(endingOf(up), up.stdout + up.stderr).toBe("done");
   expect((await rig.belt("docker", "node", "ls")).stdout).not.toContain("Pause");
+});
+
+const labelled = `engine: { daemon: { labels: [zone=a] } }\n${groups}`;
+
+it("undo names an engine that got the settings while it was down", async () => {
+  await machines[1].script("systemctl stop docker.socket docker.service");
+  await rig.describe(labelled);
+  for (const name of ["node2", "node1"])
+    expect(endingOf(await rig.belt("bootstrap", name, "--yes", "--json"))).toBe("done");
+  const undone = await rig.belt("rollout", "undo", "--yes");
+  expect(undone.stdout + undone.stderr).toMatch(/the undone settings are still on node2, .*belt up/s);
+  await rig.describe(groups);
+  expect(endingOf(await rig.up())).toBe("done");
+  expect(await machines[1].script("cat /etc/docker/daemon.json")).not.toContain("zone=a");
+});
+
+it.each([
+  ["leaves a data root that was moved", '"data-root": "/var/lib/docker/moved"', "{{.DockerRootDir}}", []],
+  [
+    "refuses to take back a storage driver that was set",
+    '"storage-driver": "vfs"',
+    "{{.Driver}}",
+    ["node1 configure engine.unfit"],
+  ],
+])("undo %s by hand since the rollout", async (_, setting, format, failures) => {
+  await rig.describe(labelled);
+  expect(endingOf(await rig.belt("bootstrap", "node1", "--yes", "--json"))).toBe("done");
+  await machines[0].script(`systemctl stop docker.socket docker.service
+cd /var/lib/docker; [ -d moved ] || { all=$(ls); mkdir moved; cp -a $all moved; }
+sed -i '1a ${setting},' /etc/docker/daemon.json; systemctl reset-failed; systemctl start docker.service`);
+  const storage = () => machines[0].script(`docker info --format '${format}'`);
+  expect(setting).toContain(`"${(await storage()).trim()}"`);
+  const undone = await rig.belt(...undo);
+  expect(failuresOf(undone), undone.stdout + undone.stderr).toEqual(failures);
+  expect(setting).toContain(`"${(await storage()).trim()}"`);
+  await rig.describe(groups);
+  expect((await rig.up()).code).toBe(0);
+  expect(await machines[0].script("cat /etc/docker/daemon.json")).not.toContain("zone=a");
 });
 
 it("undo restores the only manager, although no manager answers", async () => {

@@ -59,6 +59,8 @@ interface Undoing extends RolloutOptions {
   readonly names: readonly string[];
   readonly since: string;
   readonly results: RunResults;
+  /** Gets every engine that has something to undo, by name. */
+  readonly found: Map<string, KeptEngine>;
 }
 
 /** Whether the managers have lost a node, which can then be neither drained nor demoted. */
@@ -96,6 +98,7 @@ export async function restoreBroken(context: ClusterContext, request: Undoing, s
     const connection = await context.sessions.connect(machine, answerDeadlineMs, signal);
     const kept = await findKeptEngine(connection, since, signal);
     if (!kept) return;
+    request.found.set(name, kept);
     if (
       kept.isDown ||
       isCutOff(node) ||
@@ -173,12 +176,12 @@ async function restore(
   const onRefused = (why: string): void => {
     refusal = why;
   };
-  const steps = [inspectHost, ...packages, restoreEngine({ rollout: since, daemonJson: kept?.daemonJson, onRefused })];
+  const steps = [inspectHost, ...packages, restoreEngine({ rollout: since, keys: kept?.keys, onRefused })];
   await runSteps(context, { session, operation: "bootstrap", isNew: false }, steps, signal);
   // Its quorum may need the managers that are restored next.
   if ((await context.unlockKeys.read()).length > 0) await giveKey(context, session.engine, signal);
   if (refusal === undefined) return kept ? describe(kept) : "";
-  const message = `${machine.name} keeps its present settings, because its engine does not start with the previous ones: ${refusal}`;
+  const message = `${machine.name} keeps its present settings, because ${refusal}`;
   const hint = "Put the settings that you want into the cluster file, then run: belt up";
   await results?.fail(machine.name, "configure", new BeltError("engine.unfit", message, { hint }));
   return kept ? describe({ ...kept, hasOtherSettings: false }) : "";

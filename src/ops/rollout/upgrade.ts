@@ -1,4 +1,5 @@
 import { type ClusterContext, emit, machinesByName } from "../../core/context.ts";
+import type { KeptEngine } from "../../core/hosts/engine/kept-engine.ts";
 import { aptDeadlineMs } from "../../core/hosts/packages/apt.ts";
 import { managerAmong } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
@@ -26,6 +27,7 @@ import { guardVolumes, withDataOn } from "../drain/data-guard.ts";
 import { readWorkload } from "../drain/move-tasks.ts";
 import { overlayWarnings } from "../membership/engine-guard.ts";
 import { findUndoable, rolloutToUndo, wayBackAfter } from "./history.ts";
+import { noteNotUndone } from "./not-undone.ts";
 import { isCordoned, rollOrder } from "./order.ts";
 import {
   enginesIn,
@@ -168,10 +170,12 @@ export async function upgradeMachines(
       });
   };
   await takeBack();
+  const found = new Map<string, KeptEngine>();
   const isReady =
-    what !== "undo" || (await restoreBroken(context, { ...rollout, since: sinceOf(context, request) }, signal));
+    what !== "undo" || (await restoreBroken(context, { ...rollout, found, since: sinceOf(context, request) }, signal));
   const left = isReady ? await upgradeIn(context, { ...rollout, change }, signal) : approved;
   if (what === "undo") await forgetSettings(context, results.failed, signal);
+  await noteNotUndone(context, found, signal);
   await takeBack();
   if (left.length === 0) await context.journal.closeOpen(({ on }) => names.includes(on));
   // Nobody is to resume the interrupted commands whose rollouts were undone.

@@ -73,9 +73,10 @@ export function mergeDaemonJson(current: DaemonKeys, owned: DaemonKeys, desired:
   return { merged: { ...Object.fromEntries(kept), ...desired }, owned: Object.fromEntries(ours) };
 }
 
-/** A daemon.json that was saved before a rollout, and our keys of then and of now. */
+/** A daemon.json that was saved before a rollout, the present one, and our keys of then and of now. */
 export interface SavedKeys {
   readonly saved: DaemonKeys;
+  readonly present: DaemonKeys;
   readonly ownedThen: DaemonKeys;
   readonly ownedNow: DaemonKeys;
 }
@@ -84,10 +85,23 @@ export interface SavedKeys {
  * The keys to restore. A file that had been deleted or overwritten under the running engine gets our keys back. The data root stays
  * where it is: at a former one, the node would go back in time.
  */
-export function keysToRestore({ saved, ownedThen, ownedNow }: SavedKeys): DaemonKeys {
-  const lacksTls = Object.keys(tlsKeys).some((key) => key in ownedThen && !(key in saved));
-  const isLost = lacksTls || Object.keys(saved).length === 0;
-  return { ...saved, ...(isLost && ownedThen), ...("data-root" in ownedNow && { "data-root": ownedNow["data-root"] }) };
+export function keysToRestore({ saved, present, ownedThen, ownedNow }: SavedKeys): DaemonKeys {
+  const former = { ...saved, ...(isLost(saved, ownedThen) && ownedThen) };
+  const { "data-root": root } = { ...(isLost(present, ownedNow) && { ...former, ...ownedNow }), ...present };
+  const { "data-root": _, ...others } = former;
+  return { ...others, ...(root !== undefined && { "data-root": root }) };
+}
+
+function isLost(file: DaemonKeys, owned: DaemonKeys): boolean {
+  return Object.keys(file).length === 0 || Object.keys(tlsKeys).some((key) => key in owned && !(key in file));
+}
+
+/** Our keys that an undo takes back, with their present values; `undefined` for those that were removed. */
+export function keysSince({ ownedThen, ownedNow }: SavedKeys): DaemonKeys {
+  const keys = Object.keys({ ...ownedThen, ...ownedNow }).filter(
+    (key) => key !== "data-root" && !isDeepStrictEqual(ownedThen[key], ownedNow[key]),
+  );
+  return Object.fromEntries(keys.map((key) => [key, ownedNow[key]]));
 }
 
 /** A key that conflicts with beltkit's configuration. */

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Connection } from "../../../ssh/connection.ts";
-import { BeltError } from "../../../util/errors.ts";
+import { BeltError, isBeltError } from "../../../util/errors.ts";
 import type { RuntimeChange } from "../../plan/engine-upgrade.ts";
 import { upstreamOf } from "../../plan/engine-versions.ts";
 import { runtimeIn, runtimePackages } from "../packages/runtime.ts";
@@ -22,10 +22,11 @@ import {
   tlsGuardFile,
 } from "../steps/paths.ts";
 import { decodedField, type Fields, field, mustRunScript } from "../steps/script.ts";
-import { changing, inspectingFirst, type Step } from "../steps/step.ts";
+import { changing, type InspectContext, inspectingFirst, type Step } from "../steps/step.ts";
 import { configureBy } from "./configure-engine.ts";
-import { type DaemonKeys, jsonText, keysToRestore, parseKeys } from "./daemon-json.ts";
+import { type DaemonKeys, jsonText, keysToRestore, parseKeys, type SavedKeys } from "./daemon-json.ts";
 import { lastLog } from "./engine-log.ts";
+import { requireSameStorage } from "./engine-storage.ts";
 import { engineFunctions, removeFolderOf } from "./engine-unit.ts";
 
 /** The files that configuring an engine changes. */
@@ -105,8 +106,7 @@ export interface KeptEngine {
   readonly runtime: readonly RuntimeChange[];
   readonly staying: readonly string[];
   readonly hasOtherSettings: boolean;
-  /** The text of daemon.json, if the saved one cannot be restored as it is. */
-  readonly daemonJson: string | undefined;
+  readonly keys: SavedKeys;
   /** Whether it does not run. */
   readonly isDown: boolean;
   readonly label: string;
@@ -153,13 +153,13 @@ export async function findKeptEngine(
     runtime,
     staying,
     hasOtherSettings,
-    daemonJson: correctedDaemonJson(fields),
+    keys: keysIn(fields),
     isDown,
     label: field(fields, "label"),
   };
 }
 
-function correctedDaemonJson(fields: Fields): string | undefined {
+function keysIn(fields: Fields): SavedKeys {
   const keysOf = (key: string): DaemonKeys => {
     try {
       return parseKeys(decodedField(fields, key));
@@ -167,9 +167,12 @@ function correctedDaemonJson(fields: Fields): string | undefined {
       return {}; // no engine has run with it
     }
   };
-  const saved = keysOf("saved");
-  const keys = keysToRestore({ saved, ownedThen: keysOf("ownedThen"), ownedNow: keysOf("ownedNow") });
-  return isDeepStrictEqual(keys, saved) ? undefined : jsonText(keys);
+  return {
+    saved: keysOf("saved"),
+    present: keysOf("present"),
+    ownedThen: keysOf("ownedThen"),
+    ownedNow: keysOf("ownedNow"),
+  };
 }
 
 const findScript = `${listPackages}
@@ -196,15 +199,17 @@ for file in ${files}; do
   if [ -e "${savedFiles}$file" ] || [ -e "$file" ]; then cmp -s "${savedFiles}$file" "$file" || say settings other; fi
 done
 content saved ${savedFiles}${daemonJsonFile}
+content present ${daemonJsonFile}
 content ownedThen ${savedFiles}${ownedFile}
 content ownedNow ${ownedFile}
 systemctl -q is-active docker.service || say down yes
 say label "$(cat ${keptFolder}/label)"`;
 
 /** What {@link restoreEngine} needs. */
-export interface Restoring extends Pick<KeptEngine, "daemonJson"> {
+export interface Restoring {
+  readonly keys: SavedKeys | undefined;
   readonly rollout: string;
-  /** Gets the engine's reason if it does not start with its previous settings, and runs with its present ones again. */
+  /** Gets the reason if the engine cannot have its previous settings, and runs with its present ones. */
   readonly onRefused: (why: string) => void;
 }
 
@@ -212,20 +217,44 @@ export interface Restoring extends Pick<KeptEngine, "daemonJson"> {
  * Brings the settings of an engine back, starts it, and forgets what it was: then it is as before the rollout. Does nothing if an
  * interrupted command did that already. Its node must not have tasks then.
  */
-export function restoreEngine({ rollout, daemonJson, onRefused }: Restoring): Step {
+export function restoreEngine({ rollout, keys, onRefused }: Restoring): Step {
+  const merged = keys && keysToRestore(keys);
+  const daemonJson = !merged || isDeepStrictEqual(merged, keys.saved) ? undefined : jsonText(merged);
   const script = { title: "restore the engine's previous settings", text: restoreScript(daemonJson), args: [rollout] };
   return inspectingFirst({
     phase: "configure",
     title: "Former engine configuration",
     look: async () => ({
       ...changing("as before the rollout", [script.title], async (context, signal) => {
-        const { fields, output } = await configureBy(context, script, signal);
-        if (fields.has("refused")) onRefused(lastLog(output).text);
+        const loss = keys && (await stateLoss(context, keys, signal));
+        const { fields, output } = await configureBy(context, loss ? { ...script, text: forgetLines } : script, signal);
+        if (loss) onRefused(loss);
+        else if (fields.has("refused"))
+          onRefused(`its engine does not start with the previous ones: ${lastLog(output).text}`);
       }),
       restarts: true,
     }),
   });
 }
+
+/** Says how a running engine would lose its state to the previous settings, if its storage was changed since. */
+async function stateLoss(context: InspectContext, keys: SavedKeys, signal: AbortSignal): Promise<string | undefined> {
+  if (!context.facts.engineActive) return undefined; // its present settings may be why it is down
+  try {
+    await requireSameStorage(context, { current: keys.present, merged: keysToRestore(keys) }, signal);
+    return undefined;
+  } catch (error) {
+    if (!isBeltError(error, "engine.unfit")) throw error;
+    return error.message;
+  }
+}
+
+const forgetLines = `rm -f ${keptFolder}/rollout
+rm -rf ${keptFolder}`;
+
+const savedDaemonJson = `${savedFiles}${daemonJsonFile}`;
+/** The file may hold a secret. */
+const formerMode = `"$(stat -Lc %a ${savedDaemonJson} ${daemonJsonFile} 2>/dev/null | head -n 1)"`;
 
 /** The saved files may have been edited under the running engine, which then never started with them. */
 const restoreScript = (daemonJson: string | undefined): string => `${engineFunctions}${copyFunction}
@@ -246,7 +275,7 @@ start_with() { # folder
   systemctl start docker.service 2>/dev/null
 }
 [ "$(cat ${keptFolder}/rollout 2>/dev/null)" = "$1" ] || return 0
-${daemonJson === undefined ? "" : writeLines(`${savedFiles}${daemonJsonFile}`, daemonJson).join("\n")}
+${daemonJson === undefined ? "" : writeLines(savedDaemonJson, daemonJson, formerMode).join("\n")}
 # An undo that was cut off has its copy already. On a full disk, it goes on without one.
 grep -qs pending ${appliedFile} || rm -rf ${presentFiles}
 [ -d ${presentFiles} ] || { copy_to ${presentFiles}.new && mv ${presentFiles}.new ${presentFiles}; }
@@ -262,5 +291,4 @@ if ! start_with ${savedFiles}; then
   fi
 fi
 digest >${appliedFile}
-rm -f ${keptFolder}/rollout
-rm -rf ${keptFolder}`;
+${forgetLines}`;

@@ -88,6 +88,15 @@ describe("the keys that an undo restores", () => {
     ["lack one that had been removed by hand", { tlsverify: true }, ours, ours, { tlsverify: true }],
     ["keep a data root that has moved since", ours, ours, { "data-root": "/b" }, { ...ours, "data-root": "/b" }],
   ])("%s", (_, saved, ownedThen, ownedNow, expected) => {
-    expect(keysToRestore({ saved, ownedThen, ownedNow })).toEqual(expected);
+    expect(keysToRestore({ saved, present: ownedNow, ownedThen, ownedNow })).toEqual(expected);
+  });
+
+  const moved = { ...ours, "data-root": "/b" };
+  it.each([
+    ["was moved by hand", ours, moved, moved],
+    ["was moved back to the default", moved, ours, ours],
+    ["is missing because the present file was deleted", moved, {}, moved],
+  ])("stay with the data if its root %s", (_, saved, present, expected) => {
+    expect(keysToRestore({ saved, present, ownedThen: ours, ownedNow: ours })).toEqual(expected);
   });
 });
