@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { BeltError } from "../../../util/errors.ts";
+import { BeltError, messageOf } from "../../../util/errors.ts";
 import { namesIn, pathExists } from "../../../util/fs/host-files.ts";
 import type { Problem } from "../../provider.ts";
 import { gatewayOf, parseSubnet, type Subnet, subnetOf } from "../../subnet.ts";
@@ -52,9 +52,13 @@ export async function ensureNetwork(host: Host, cluster: ClusterRecord, signal: 
     ...((await hasLink(bridge)) ? [] : [`link add ${bridge} address ${hardwareAddress(gateway)} type bridge`]),
     `address replace ${gateway}/${prefix} dev ${bridge}`,
     `link set ${bridge} up`,
-    ...(await unplugged(host, cluster)).map(({ id }) => `link set ${id} master ${bridge}`),
   ];
   await host.command(["ip", "-batch", "-"], { signal, stdin: `${lines.join("\n")}\n` });
+  for (const { id } of await unplugged(host, cluster))
+    await host.command(["ip", "link", "set", id, "master", bridge], { signal }).catch((error: unknown) => {
+      // A machine that starts or is removed deletes its link without the lock.
+      if (!/Cannot find device|No such device/.test(messageOf(error))) throw error;
+    });
   await addRules(host, cluster, signal);
 }
 
