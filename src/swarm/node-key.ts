@@ -10,6 +10,11 @@ const mark = "SWMKEY-1-";
 /** Headers of a node's key that hold keys of the Raft log, each encrypted like the node's key itself. */
 const raftKeys = /^raft-dek(-pending)?$/;
 
+/** Whether the file `swarm-node.key` needs the unlock key. */
+export function isLockedKey(pem: string): boolean {
+  return pem.includes("BEGIN ENCRYPTED PRIVATE KEY");
+}
+
 /**
  * The private key of a locked manager as an unlocked one has it. An engine can start a swarm alone only from that
  * (https://github.com/moby/moby/issues/36852). The manager encrypts it again once it runs, if its swarm has autolock.
@@ -19,7 +24,7 @@ const raftKeys = /^raft-dek(-pending)?$/;
  * @throws BeltError `swarm.locked` if none of them fits.
  */
 export async function unlockedNodeKey(pem: string, unlockKeys: readonly Secret[]): Promise<string> {
-  if (!pem.includes("BEGIN ENCRYPTED PRIVATE KEY")) return pem;
+  if (!isLockedKey(pem)) return pem;
   const { secretbox } = await import("@noble/ciphers/salsa.js");
   for (const key of unlockKeys) {
     const opened = openWith(key, pem, secretbox);

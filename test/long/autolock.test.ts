@@ -64,6 +64,26 @@ async function votersBy(name: string): Promise<number> {
   return (statuses.match(/Leader|Reachable/g) ?? []).length;
 }
 
+it("joins a locked manager again that belt removed while it was off", async () => {
+  await belt("stop", "mg3", "--yes");
+  await belt("swarm", "leave", "mg3", "--yes");
+  const up = await rig.up();
+  expect(endingOf(up), up.stdout + up.stderr).toBe("done");
+  expect(await votersBy("mg1")).toBe(3);
+});
+
+it("advises what frees a manager that was removed by hand, and then unlocked", async () => {
+  await restartEngine("mg3");
+  await (await rig.machine("mg1")).script(
+    "for try in $(seq 60); do docker node demote mg3 && docker node rm --force mg3 && exit; sleep 1; done; exit 1",
+  );
+  expect((await rig.belt("swarm", "unlock", "mg3")).code).not.toBe(0);
+  const { stdout, stderr } = await rig.belt("status");
+  const [advice] = /belt ssh mg3 .* && belt up/.exec(stdout + stderr) ?? expect.fail(stdout + stderr);
+  for (const command of advice.split(" && ")) await belt("--yes", ...command.split(" ").slice(1));
+  expect(await votersBy("mg1")).toBe(3);
+});
+
 it("recovers managers that all restarted at once, and then from the last one, itself locked", async () => {
   const key = await typed(rig, "belt swarm unlock-key");
   await Promise.all(["mg1", "mg2", "mg3"].map(restartEngine));

@@ -236,7 +236,8 @@ it("brings the swarm back on new machines with new addresses, from a backup made
 });
 
 it("is a swarm like any other: it takes a fourth manager, and loses one", async () => {
-  expect((await rig.belt("swarm", "promote", "node1")).code).toBe(0);
+  const promoted = await rig.belt("swarm", "promote", "node1");
+  expect(promoted.code, promoted.stderr).toBe(0);
   expect((await rig.belt("swarm", "demote", "mg2", "--yes")).code).toBe(0);
   expect((await managersAt()).map((line) => line.split(" ")[0])).toEqual(["mg1", "mg3", "node1"]);
   const again = await rig.belt("restore", backups, "--yes", "--steady", "0", ...flags, "--cluster", "backup");

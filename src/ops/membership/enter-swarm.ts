@@ -42,9 +42,10 @@ import { restoreSpecsFor } from "../drain/service-specs.ts";
 import type { LateImages } from "../images/late-images.ts";
 import type { EarlierNodes } from "./earlier-nodes.ts";
 import { expiredAs } from "./expired.ts";
+import { forceLeave } from "./force-leave.ts";
 import type { Formation } from "./formation.ts";
 import { choosePools } from "./swarm-pools.ts";
-import { rememberUnlockKey, unlocked } from "./unlock.ts";
+import { giveKey, rememberUnlockKey, unlocked } from "./unlock.ts";
 
 /** How long an engine that has joined may take to report to the managers. */
 const reportDeadlineMs = 30_000;
@@ -116,6 +117,7 @@ async function enterAsManager(entry: Entry, signal: AbortSignal): Promise<Joined
   const patienceMs = (): number => entry.context.sessions.patienceMs([session.machine]);
   if (entry.existed && entry.facts.engineActive) await session.calls.requireAnswer({ ms: pingMs, patienceMs }, signal);
   await untilDemoted(entry, signal);
+  if (!entry.before && wasRemoved(entry)) await giveKey(entry.context, session.engine, signal); // it may never find a leader
   const local =
     entry.before ?? (await restartIfSwarmFailed(entry, await unlocked(entry.context, session.engine, signal), signal));
   const swarm = await settledAfterMove(entry, local, signal);
@@ -310,6 +312,7 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
         isExpiredWorker: async () => (await expiredAs(context, session.machine, signal)) === "worker",
         why: (inner) => joinProgress(entry, leader, inner),
         repair: begun || !entry.existed || wasRemoved(entry),
+        leave: () => forceLeave(context, session, signal),
         clock: context.deps.clock,
         emit: context.deps.emit,
       },

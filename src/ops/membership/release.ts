@@ -11,6 +11,7 @@ import { throughElection } from "../../swarm/managers.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import { forceLeave } from "./force-leave.ts";
 
 /** How many hosts are released at a time. */
 const maxAtOnce = 16;
@@ -107,7 +108,7 @@ async function leaveAndCount(
   try {
     const swarmId = context.journal.state.swarmId ?? (await unrecordedSwarm(context, engine, signal));
     if (swarmId !== undefined && (await isIn(session, { swarmId, ours }, signal)))
-      await engine.swarm.leave(true, signal);
+      await forceLeave(context, session, signal);
     return (await engine.info(signal)).containersRunning;
   } catch (error) {
     signal.throwIfAborted();

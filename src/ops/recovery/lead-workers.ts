@@ -8,6 +8,7 @@ import type { Connection } from "../../ssh/connection.ts";
 import type { LocalSwarm, SwarmNode } from "../../swarm/engine.ts";
 import { hostIn } from "../../swarm/ports.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
+import { forceLeave } from "../membership/force-leave.ts";
 
 /** How many workers are led at a time. */
 const maxAtOnce = 32;
@@ -106,7 +107,7 @@ async function leadWorker(
     (!isListed || (root !== undefined && !certificate.roots.includes(root.trim())))
   ) {
     const why = isListed ? "trusts only a later root than that of the backup" : "is not in the backup";
-    await context.journal.around("leave", machine.name, () => engine.swarm.leave(true, signal));
+    await context.journal.around("leave", machine.name, () => forceLeave(context, { connection, engine }, signal));
     return { effect: "changed", detail: `${why}: left the swarm, and will join again` };
   }
   if (!isWorker(swarm) || swarm.managers.includes(manager)) return { effect: "unchanged", detail: "" };

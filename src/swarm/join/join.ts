@@ -22,6 +22,8 @@ export interface SwarmJoin extends Waiter, Pick<Wait, "why"> {
    * certainly in no other swarm.
    */
   readonly repair: boolean;
+  /** Discards such a membership, if that takes more than a call to the engine. */
+  readonly leave?: () => Promise<void>;
   /** Whether it is a worker of this swarm whose certificate has expired; asked of one that the managers do not hear from. */
   readonly isExpiredWorker?: () => Promise<boolean>;
   /** Whether `belt recover` brings the machine back if its swarm state is damaged. */
@@ -89,7 +91,7 @@ async function finish(
 ): Promise<string> {
   if (found.cause === "joining") return await watchJoin(join, signal);
   if (found.cause === "locked" || !join.repair) throw halfJoined(join.engine.name, found, join.canRecover);
-  await join.engine.swarm.leave(true, signal);
+  await (join.leave?.() ?? join.engine.swarm.leave(true, signal));
   return await enter(join, signal);
 }
 

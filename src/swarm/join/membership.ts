@@ -15,6 +15,8 @@ export type Membership =
       readonly nodeId: NodeId;
       readonly cause: "joining" | "failed" | "dropped" | "locked";
       readonly reason: string;
+      /** Whether a dropped node still acts as a manager. If it was unlocked, it cannot leave before its engine has restarted. */
+      readonly isManager?: true;
     }
   /** `isJoining`: it is in no swarm yet, but keeps trying an address that is not one of the managers'. */
   | { readonly kind: "foreign"; readonly reason: string; readonly isJoining?: true };
@@ -33,7 +35,13 @@ export function membershipOf(local: LocalSwarm, expected: ExpectedSwarm): Member
   if (local.state === "inactive") return { kind: "none" };
   if (wasDropped(local, expected)) {
     const reason = `its managers at ${local.managers.join(", ")} no longer list node ${local.nodeId}`;
-    return { kind: "half-joined", nodeId: local.nodeId, cause: "dropped", reason };
+    return {
+      kind: "half-joined",
+      nodeId: local.nodeId,
+      cause: "dropped",
+      reason,
+      ...(local.isManager && { isManager: true }),
+    };
   }
   const ours = isOurs(local, expected);
   if (ours === false && isStillJoining(local))

@@ -30,10 +30,11 @@ export function halfJoined(
     return new BeltError("swarm.half-joined", `${machine} cannot use its swarm state: ${found.reason}`, {
       hint: "Recover the manager: belt recover",
     });
+  const restart = found.isManager ? `belt ssh ${machine} --sudo -- systemctl restart docker && ` : "";
   // Only managers that answer can tell that a node was dropped, and they have the swarm's state.
   const hint =
     found.cause === "dropped"
-      ? `To let the machine join again: belt ssh ${machine} --sudo -- docker swarm leave --force`
+      ? `To let the machine join again: ${restart}belt ssh ${machine} --sudo -- docker swarm leave --force`
       : `If it is a manager of this cluster: belt recover. Otherwise, on ${machine}, ${settingAside}`;
   return new BeltError("swarm.half-joined", `${machine} has an incomplete swarm membership: ${found.reason}`, { hint });
 }

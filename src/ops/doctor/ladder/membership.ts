@@ -77,9 +77,10 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
     return found({ cause: membership.reason, ...byHand(leavingHint(name, membership.isJoining)) });
   if (membership.kind === "half-joined" && membership.cause === "dropped") {
     const leave = onMachines([name], "docker", "swarm", "leave", "--force");
+    const restart = onMachines([name], "systemctl", "restart", "docker");
     return found({
       cause: "the node was removed from the swarm, but its engine still acts as a member",
-      fix: leave.and(belt("up")),
+      fix: (membership.isManager ? restart.and(leave) : leave).and(belt("up")),
     });
   }
   if (local.state === "error") return found(whyFailed(reading, local, expected));
