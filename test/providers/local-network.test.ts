@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { addressing, deletions, desiredRules } from "../../src/providers/local/host/network.ts";
+import { addressing, deletions, desiredRules, ensureNetwork } from "../../src/providers/local/host/network.ts";
 import type { ClusterRecord } from "../../src/providers/local/store.ts";
 
 const cluster: ClusterRecord = {
@@ -65,5 +65,24 @@ describe("a cluster's addressing", () => {
     expect(() => addressing({ ...cluster, subnet: "lost" })).toThrow(
       expect.objectContaining({ code: "state.damaged" }),
     );
+  });
+});
+
+describe.runIf(process.platform === "linux")("a link that cannot be put on its bridge", () => {
+  const plug = (answer: string) => {
+    const command = async (argv: readonly string[], { stdin = "" }) => {
+      if (`${argv.join(" ")} ${stdin}`.includes("lo master")) throw new Error(answer);
+      return "";
+    };
+    const store = { machines: async () => [{ id: "lo", phase: "made" }] };
+    return ensureNetwork({ command, store }, cluster, new AbortController().signal);
+  };
+
+  it("is passed over if its machine has just deleted it", async () => {
+    await expect(plug('Cannot find device "lo"')).resolves.toBeUndefined();
+  });
+
+  it("is a failure otherwise", async () => {
+    await expect(plug("RTNETLINK answers: Exchange full")).rejects.toThrow("Exchange full");
   });
 });

@@ -10,7 +10,9 @@ const connections = ["to", "172.16.0.0/16", "ipproto", "tcp", "dport", "1-32767"
  */
 export function setup(): void {
   // The number tells these rules from those of other runs.
-  const first = 2 * randomInt(8000, 16_000);
+  const taken = execFileSync("ip", ["rule"], { encoding: "utf8" });
+  let first = 2 * randomInt(8000, 16_000);
+  while (taken.includes(`\n${first}:`)) first += 2;
   for (const [index, action] of [["lookup", "main", "suppress_prefixlength", "0"], ["unreachable"]].entries()) {
     const rule = ["pref", String(first + index), ...connections, ...action];
     execFileSync("ip", ["rule", "add", ...rule]);
