@@ -8,8 +8,10 @@ import {
   takenPorts,
   takenText,
 } from "../../core/hosts/inspect/taken-ports.ts";
+import { dataPathPortOf } from "../../core/hosts/run-steps.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
 import { findRoot } from "../../core/hosts/swarm-state.ts";
+import type { Machine } from "../../providers/provider.ts";
 import { gossipPort } from "../../swarm/ports.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -40,4 +42,19 @@ export async function portError(
     });
   if (taken.length === 0) return undefined;
   return new BeltError("host.unfit", `${name}: ${takenText(taken)}`, { hint: freeingAdvice(name, taken, true) });
+}
+
+/** {@link portError} for a manager; also `undefined` if it cannot be asked. */
+export async function managerPortError(
+  context: LiveCluster,
+  machine: Machine,
+  signal: AbortSignal,
+): Promise<BeltError | undefined> {
+  const needs = {
+    machine,
+    engineSpec: context.spec.engine,
+    role: "manager",
+    dataPathPort: dataPathPortOf(context),
+  } as const;
+  return await portError(context, needs, signal).catch(() => void signal.throwIfAborted());
 }

@@ -1,4 +1,4 @@
-import { answerDeadlineMs, type ClusterContext, machinesByName, reach } from "../../core/context.ts";
+import { answerDeadlineMs, type ClusterContext, emit, machinesByName, reach } from "../../core/context.ts";
 import { swarmAddresses } from "../../core/hosts/advertise.ts";
 import { readHostFacts } from "../../core/hosts/inspect/host-facts.ts";
 import { endRedirection, redirectManagers } from "../../core/hosts/redirect-managers.ts";
@@ -15,7 +15,8 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import { expiredAs } from "../membership/expired.ts";
 import { markRebuilt } from "../membership/mark-rebuilt.ts";
 import { applyPower } from "../membership/power.ts";
-import { unlockAgain } from "../membership/unlock.ts";
+import { holdUnlockKey, unlockAgain } from "../membership/unlock.ts";
+import { managerPortError } from "../membership/verify-ports.ts";
 import type { Found } from "./find-recovery.ts";
 import { readMembership } from "./inspect.ts";
 import { pointWorkers } from "./lead-workers.ts";
@@ -118,8 +119,21 @@ export async function startAlone(
         signal,
         async (inner) => !(await isExpired(inner)),
       );
+    if (swarm.state === "locked" || swarm.state === "pending") await restartIfDeaf(context, machine, signal);
   });
   return { effect: "changed", detail: "is the only manager now" };
+}
+
+/** An engine that started without a leader may not set up gossip when it becomes one. It ran no tasks until now. */
+async function restartIfDeaf(context: ClusterContext, machine: Machine, signal: AbortSignal): Promise<void> {
+  const error = await managerPortError(context, machine, signal);
+  if (!error) return;
+  emit(context, { event: "note", machine: machine.name, message: `restarting its engine: ${error.message}` });
+  const { connection, engine } = await reach(context, machine, signal);
+  await holdUnlockKey(context, { machine }, signal);
+  await restartEngine(connection, signal);
+  await unlockAgain(context, engine, signal);
+  await until(context, `${machine.name} did not become the leader again`, signal, (inner) => canLead(engine, inner));
 }
 
 /** How long a manager may take to learn that the swarm was rebuilt, and to join it, in milliseconds. */

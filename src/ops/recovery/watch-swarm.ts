@@ -12,6 +12,7 @@ import { isTransient, noManager } from "../../swarm/managers.ts";
 import { isShort, unclearText } from "../../swarm/tasks/judge.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import { unlockManager } from "../membership/unlock-swarm.ts";
+import { managerPortError } from "../membership/verify-ports.ts";
 import { demotedManagers, desiredManagers, extraManagers, faultsAfter } from "./repair.ts";
 import { reuniteOverlays } from "./reunite-overlays.ts";
 
@@ -57,6 +58,8 @@ export async function probeManager(
 ): Promise<void> {
   const probe = async (): Promise<PhaseResult> => {
     const hasRun = await probeContainer((await reach(context, machine, signal)).connection, signal);
+    const deaf = await managerPortError(context, machine, signal);
+    if (deaf) throw deaf;
     await reuniteOverlays(context, machine, signal);
     return {
       effect: "unchanged",
