@@ -24,12 +24,13 @@ systemd-run --quiet --collect --unit=${unit} -p "ExecStopPost=-/bin/sh -c '$end'
 
 /** A connection without a route would fail before it met the rules. */
 const redirectScript = `
-tables=$1 to=$2 port=$3
-shift 3
+tables=$1 to=$2 port=$3 hangs_up=$4
+shift 4
 in="PREROUTING -p tcp --dport ${managementPort} -m addrtype --dst-type LOCAL -j REDIRECT --to-ports $port"
 end="${endChain}"
 [ -z "$port" ] || end="$end; $tables -w -t nat -D $in"
 for from; do end="$end; ip route del $from ${routeMark}"; done
+[ -z "$hangs_up" ] || for from; do end="$end; ss -Kt dst [$from]:${managementPort}"; done
 link=$(ip -o route get "$(echo "\${to%:*}" | tr -d '[]')" | sed -n 's/.* \\(dev [^ ]*\\).* \\(src [^ ]*\\).*/\\1 \\2/p')
 ${beginChain}
 for from; do
@@ -47,6 +48,8 @@ export interface Redirection {
   readonly to: string;
   /** The port on this machine that gets what others send to its manager. */
   readonly arriving?: number;
+  /** Whether its connections end with it: they would keep the machine from a former manager that returns. */
+  readonly hangsUp?: boolean;
 }
 
 /**
@@ -57,11 +60,11 @@ export interface Redirection {
  */
 export async function redirectManagers(
   connection: Connection,
-  { former, to, arriving }: Redirection,
+  { former, to, arriving, hangsUp }: Redirection,
   signal: AbortSignal,
 ): Promise<void> {
   const tables = isIPv6(to) ? "ip6tables" : "iptables";
-  const args = [tables, hostAndPort(to, managementPort), String(arriving ?? ""), ...former];
+  const args = [tables, hostAndPort(to, managementPort), String(arriving ?? ""), hangsUp ? "yes" : "", ...former];
   await mustRunScript(
     connection,
     { title: "redirect the engine to the new manager", text: redirectScript, args },

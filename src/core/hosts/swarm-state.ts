@@ -254,15 +254,22 @@ export async function restartOutsideSwarm(connection: Connection, signal: AbortS
   await mustRunScript(connection, script, signal);
 }
 
-/** Where a node looks for its managers, each `host:port`, and its engine's data folder. @throws BeltError `ssh.*` */
+/** Where a node looks for its managers and where it joined, each `host:port`, and its data folder. @throws BeltError `ssh.*` */
 export async function readKnownManagers(
   connection: Connection,
   signal: AbortSignal,
-): Promise<{ readonly managers: readonly string[]; readonly rootFolder: string }> {
-  const text = `${findRoot}\nsay root "$root"\nsay managers "$(base64 -w0 "$root/swarm/state.json" 2>/dev/null)"`;
+): Promise<{ readonly managers: readonly string[]; readonly joinedAt: string; readonly rootFolder: string }> {
+  const text = `${findRoot}
+say root "$root"
+say managers "$(base64 -w0 "$root/swarm/state.json" 2>/dev/null)"
+say joinedAt "$(sed -n 's/.*"RemoteAddr":"\\([^"]*\\)".*/\\1/p' "$root/swarm/docker-state.json" 2>/dev/null)"`;
   const fields = await mustRunScript(connection, { title: "read the list of managers", readOnly: true, text }, signal);
   const found = (decodedField(fields, "managers") ?? "").matchAll(/"addr":"([^"]+)"/g);
-  return { managers: [...found].flatMap(([, at]) => at ?? []), rootFolder: field(fields, "root") };
+  return {
+    managers: [...found].flatMap(([, at]) => at ?? []),
+    joinedAt: field(fields, "joinedAt"),
+    rootFolder: field(fields, "root"),
+  };
 }
 
 /** Only a whole copy gets its name. A part that is gone already was copied by an interrupted run. */

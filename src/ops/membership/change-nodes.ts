@@ -30,6 +30,7 @@ import { guardEvictions } from "../drain/evictions.ts";
 import { changeEach } from "../drain/move-tasks.ts";
 import { restoreSpecsFor } from "../drain/service-specs.ts";
 import { guardNewManagers } from "./engine-guard.ts";
+import { redirectJoinAddress } from "./join-address.ts";
 import { demote, type Leaving, leaveSwarm, type NodeAtHand, settled } from "./leave.ts";
 import { setRole } from "./set-role.ts";
 
@@ -197,6 +198,8 @@ export async function promote(
     throw new BeltError("swarm.not-in", `${view.name} has left the swarm on its own: it is no longer node ${node.id}`, {
       hint: "To join the machine to the swarm again: belt up",
     });
+  const mayJoin = report.kind !== "silent" && !(node.role === "manager" && isMember(node));
+  await using _ = mayJoin ? await redirectJoinAddress(context, { manager, node, view }, signal) : undefined;
   // A manager without a vote cannot be demoted; its engine rejoins the managers by itself.
   const now = node.role === "manager" ? await settled(context, { manager, node, view }, signal) : node;
   // A promotion in the middle of an interrupted demotion may get lost.

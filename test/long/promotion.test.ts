@@ -1,0 +1,27 @@
+import { expect, it } from "vitest";
+import { expectEngine } from "../support/expect-engine.ts";
+import { endingOf, openRig } from "../support/rig.ts";
+
+const groups = `groups:
+  managers: { role: manager, machines: "mg[1:3]" }
+  workers: { role: worker, machines: node1 }
+`;
+
+it("promotes a worker although the manager that it joined through is off", async () => {
+  await using rig = await openRig("promotion", groups);
+  expect(endingOf(await rig.up())).toBe("done");
+  await expectEngine(rig);
+  const worker = await rig.machine("node1");
+  const { RemoteAddr: at } = JSON.parse(await worker.script("cat /var/lib/docker/swarm/docker-state.json"));
+  const { name } = (await rig.list()).find(({ privateAddress }) => at === `${privateAddress}:2377`);
+  await (await rig.machine(name)).kill();
+  const other = await rig.machine(name === "mg1" ? "mg2" : "mg1");
+  const statuses = () => other.script("docker node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}'");
+  await expect.poll(statuses, { timeout: 120_000 }).toMatch(/Down Unreachable.*node1 Ready/s);
+
+  const promoted = await rig.belt("swarm", "promote", "node1", "--yes");
+  expect(promoted.code, promoted.stderr).toBe(0);
+  expect(await statuses()).toContain("node1 Ready Reachable");
+  expect(await worker.script("iptables-save -t nat")).not.toContain("BELTKIT-FORMER");
+  expect(await worker.script(`ss -Htn state established dst ${at}`)).toBe("");
+});
