@@ -48,6 +48,6 @@ it("leads a surviving manager that knows only lost ones to the new leader, and e
   const context = { deps, sessions, unlockKeys: { read: async () => [] } } as unknown as ClusterContext;
   const machines = { machine: aMachine("mg3"), leader: aMachine("mg1") };
   expect(await untilItFollows(context, machines, signal)).toMatchObject({ effect: "changed" });
-  expect(redirected).toEqual(["iptables", "10.0.0.1:2377", "", "10.0.0.2"]);
+  expect(redirected).toEqual(["iptables", "10.0.0.1:2377", "", "", "10.0.0.2"]);
   expect(connection.unused).toEqual([]);
 });

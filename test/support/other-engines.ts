@@ -11,7 +11,7 @@ const [image, base] = ["debian-13-docker", "debian-13"];
 export const otherEngines = ["20.10", "28.5"] as const;
 
 /** Long tests in which a swarm comes back: what they rest on differs most between engines. */
-export const engineFiles = ["autolock", "backup", "proven-backup", "recover", "restored-copy"].map(
+export const engineFiles = ["autolock", "backup", "promotion", "proven-backup", "recover", "restored-copy"].map(
   (name) => `test/long/${name}.test.ts`,
 );
 

@@ -7,8 +7,8 @@ import { hostIn } from "../../swarm/ports.ts";
 import type { NodeAtHand } from "./leave.ts";
 
 /**
- * Leads a node to the leader during its promotion, if the manager that it once joined through is gone. Its engine tries only that
- * one to become a Raft member, and would drop out of the swarm.
+ * Leads a node to the leader during its promotion, if the manager that it once joined through is gone. Docker Engine 20.10 tries only
+ * that one to become a Raft member, and would drop out of the swarm.
  *
  * @returns what ends the redirection, if one was needed.
  */
