@@ -44,7 +44,7 @@ command would, with the same message and exit code; those of \`up\`, \`stack dep
 It takes no lock and ignores those of other commands, and it previews an upgrade outside \`rollout.window\` too.
 
 A dry run installs nothing, so it cannot list volume backups until a machine has restic. It still refreshes apt's lists to plan an upgrade,
-runs the temporary probes that diagnose a fault, and leaves a log if it fails.
+runs the temporary probes that diagnose a fault and the \`healthy\` hook of a machine that counts as unhealthy, and leaves a log if it fails.
 
 With \`--json\` it prints one document: the
 command's own plan if it has one, else \`{"version": 1, "dryRun": true, "would": …, "details": […]}\`.
