@@ -179,6 +179,17 @@ it("undo names an engine that got the settings while it was down", async () => {
   expect(await machines[1].script("cat /etc/docker/daemon.json")).not.toContain("zone=a");
 });
 
+it("undo names the storage settings that it takes from a stopped engine", async () => {
+  await rig.describe(labelled);
+  expect(endingOf(await rig.belt("bootstrap", "node1", "--yes", "--json"))).toBe("done");
+  await machines[0].script(`systemctl stop docker.socket docker.service
+sed -i '1a "storage-driver": "vfs",' /etc/docker/daemon.json`);
+  const { code, stdout, stderr } = await rig.belt("rollout", "undo", "--yes");
+  expect([code, stdout + stderr]).toEqual([0, expect.stringContaining("changes storage-driver from vfs to unset")]);
+  await rig.describe(groups);
+  expect((await rig.up()).code).toBe(0);
+});
+
 it.each([
   ["leaves a data root that was moved", '"data-root": "/var/lib/docker/moved"', "{{.DockerRootDir}}", []],
   [

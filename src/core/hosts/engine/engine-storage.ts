@@ -83,7 +83,6 @@ export async function requireSameStorage(
   const isThere = from === to || (await isStateAt(context, from, to, signal));
   const changed = set.filter((key) => (key === "data-root" ? !isThere : now[key] !== next[key]));
   if (changed.length === 0) return;
-  const changes = changed.map((key) => `${key} from ${now[key] || "unset"} to ${next[key] || "unset"}`).join(", and ");
   const ssh = (...args: readonly string[]) => quoteCommand(["belt", "ssh", machine.name, "--", "sudo", ...args]);
   const way =
     changed.join() === "data-root"
@@ -91,11 +90,22 @@ export async function requireSameStorage(
       : `let it rejoin with empty storage (if it is the only manager, add another first): belt swarm leave ${machine.name}, then belt up`;
   throw new BeltError(
     "engine.unfit",
-    `changing ${changes} would make the swarm node ${machine.name} lose its Docker state`,
+    `changing ${changesText(changed, now, next)} would make the swarm node ${machine.name} lose its Docker state`,
     {
       hint: `Keep the setting as it was in engine.daemon. Or, one node at a time, ${way}`,
     },
   );
+}
+
+/** Such as `storage-driver from vfs to unset`, by the files alone; empty if both name the same storage. */
+export function storageChanges(current: DaemonKeys, desired: DaemonKeys, facts: HostFacts): string {
+  const [now, next] = [storageOf(current, facts), storageOf(desired, facts)];
+  const changed = (Object.keys(now) as (keyof Storage)[]).filter((key) => now[key] !== next[key]);
+  return changesText(changed, now, next);
+}
+
+function changesText(keys: readonly (keyof Storage)[], now: Storage, next: Storage): string {
+  return keys.map((key) => `${key} from ${now[key] || "unset"} to ${next[key] || "unset"}`).join(", and ");
 }
 
 /** What a host's engine reports; `undefined` if that fails with one of these codes. */

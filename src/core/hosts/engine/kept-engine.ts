@@ -22,11 +22,11 @@ import {
   tlsGuardFile,
 } from "../steps/paths.ts";
 import { decodedField, type Fields, field, mustRunScript } from "../steps/script.ts";
-import { changing, type InspectContext, inspectingFirst, type Step } from "../steps/step.ts";
+import { changing, inspectingFirst, type Step, type StepContext } from "../steps/step.ts";
 import { configureBy } from "./configure-engine.ts";
 import { type DaemonKeys, jsonText, keysToRestore, parseKeys, type SavedKeys } from "./daemon-json.ts";
 import { lastLog } from "./engine-log.ts";
-import { requireSameStorage } from "./engine-storage.ts";
+import { requireSameStorage, storageChanges } from "./engine-storage.ts";
 import { engineFunctions, removeFolderOf } from "./engine-unit.ts";
 
 /** The files that configuring an engine changes. */
@@ -238,10 +238,17 @@ export function restoreEngine({ rollout, keys, onRefused }: Restoring): Step {
 }
 
 /** Says how a running engine would lose its state to the previous settings, if its storage was changed since. */
-async function stateLoss(context: InspectContext, keys: SavedKeys, signal: AbortSignal): Promise<string | undefined> {
-  if (!context.facts.engineActive) return undefined; // its present settings may be why it is down
+async function stateLoss(context: StepContext, keys: SavedKeys, signal: AbortSignal): Promise<string | undefined> {
+  const [current, merged] = [keys.present, keysToRestore(keys)];
+  if (!context.facts.engineActive) {
+    // Not refused: its present storage may be why it is down.
+    const changes = storageChanges(current, merged, context.facts);
+    const effect = `What the stopped engine stored with its present settings stays on the disk, but may be hidden until they are back in ${daemonJsonFile}`;
+    if (changes) context.note(`the undo changes ${changes}. ${effect}`);
+    return undefined;
+  }
   try {
-    await requireSameStorage(context, { current: keys.present, merged: keysToRestore(keys) }, signal);
+    await requireSameStorage(context, { current, merged }, signal);
     return undefined;
   } catch (error) {
     if (!isBeltError(error, "engine.unfit")) throw error;
