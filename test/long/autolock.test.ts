@@ -1,9 +1,11 @@
 import { stat } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { busyboxTar } from "../support/busybox-image.ts";
 import { expectEngine } from "../support/expect-engine.ts";
 import { endingOf, openRig, type Rig } from "../support/rig.ts";
 import { until } from "../support/sshd.ts";
+import { temporaryFolder } from "../support/temporary.ts";
 import { briefly, typed } from "../support/typed.ts";
 
 const groups = 'groups:\n  managers: { role: manager, machines: "mg[1:3]" }\n';
@@ -70,6 +72,24 @@ it("joins a locked manager again that belt removed while it was off", async () =
   const up = await rig.up();
   expect(endingOf(up), up.stdout + up.stderr).toBe("done");
   expect(await votersBy("mg1")).toBe(3);
+});
+
+it("starts a host's own containers again after a restart that no plan showed, and names those that are gone", async () => {
+  await belt("stop", "mg3", "--yes");
+  await belt("swarm", "leave", "mg3", "--yes");
+  await rig.belt("start", "mg3", "--yes");
+  await using folder = await temporaryFolder();
+  await belt("--host", "mg3", "docker", "import", await busyboxTar(folder.path), "localhost:1/box:1");
+  const host = await rig.machine("mg3");
+  await host.script(`for options in '--name kept' '--rm --name gone'; do
+  docker run -d --stop-timeout 1 $options localhost:1/box:1 /bin/busybox sleep 7777
+done`);
+  const { code, stdout, stderr } = await rig.belt("up", "--yes");
+  expect(code, stdout + stderr).toBe(0);
+  expect(stdout + stderr).toMatch(/restart with it: gone, kept.*could not start these containers again: gone\n/s);
+  expect((await host.run("docker", "ps", "--format", "{{.Names}}")).trim()).toBe("kept");
+  expect(await votersBy("mg1")).toBe(3);
+  await host.run("docker", "rm", "--force", "kept");
 });
 
 it("advises what frees a manager that was removed by hand, and then unlocked", async () => {

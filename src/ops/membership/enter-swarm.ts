@@ -1,10 +1,9 @@
 import type { NodeSpec } from "../../config/types.ts";
-import { type ClusterContext, emit, type SwarmChanger } from "../../core/context.ts";
+import type { ClusterContext, SwarmChanger } from "../../core/context.ts";
 import { advertiseAddress, swarmAddresses } from "../../core/hosts/advertise.ts";
 import { requireRoom } from "../../core/hosts/disk-risks.ts";
 import type { HostFacts } from "../../core/hosts/inspect/facts.ts";
 import { runScript } from "../../core/hosts/steps/script.ts";
-import { restartEngine } from "../../core/hosts/swarm-state.ts";
 import { predecessorOf } from "../../core/observe/former-node.ts";
 import type { Leader } from "../../core/observe/leader.ts";
 import { managersVia } from "../../core/observe/managers.ts";
@@ -44,6 +43,7 @@ import type { EarlierNodes } from "./earlier-nodes.ts";
 import { expiredAs } from "./expired.ts";
 import { forceLeave } from "./force-leave.ts";
 import type { Formation } from "./formation.ts";
+import { restartIdleEngine } from "./restart-idle.ts";
 import { choosePools } from "./swarm-pools.ts";
 import { giveKey, rememberUnlockKey, unlocked } from "./unlock.ts";
 
@@ -154,8 +154,7 @@ async function restartIfSwarmFailed(
   const isJoining = context.journal.state.open.some(({ operation, on }) => operation === "join" && on === name);
   if (local.state !== "error" || hasExpired(local) || !existed || isJoining) return local;
   await results.phase(name, "configure", async () => {
-    emit(context, { event: "note", machine: name, message: 'restarting its engine, whose swarm state is "error"' });
-    await restartEngine(session.connection, signal);
+    await restartIdleEngine(context, session, ', whose swarm state is "error"', signal);
     return { effect: "changed", detail: "its engine was restarted" };
   });
   return await unlocked(context, session.engine, signal);

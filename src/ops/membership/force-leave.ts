@@ -1,7 +1,8 @@
-import { type ClusterContext, emit } from "../../core/context.ts";
-import { readNodeKey, restartEngine, usualRoot } from "../../core/hosts/swarm-state.ts";
+import type { ClusterContext } from "../../core/context.ts";
+import { readNodeKey, usualRoot } from "../../core/hosts/swarm-state.ts";
 import type { Session } from "../../core/sessions.ts";
 import { isLockedKey } from "../../swarm/node-key.ts";
+import { restartIdleEngine } from "./restart-idle.ts";
 
 /**
  * Makes an engine leave its swarm, whatever its role. An unlock blocks a leave until the manager has found a leader, which one that
@@ -14,9 +15,8 @@ export async function forceLeave(
 ): Promise<void> {
   const { swarm, rootFolder = usualRoot } = await engine.info(signal);
   if (swarm.state === "pending" && swarm.isManager && isLockedKey(await readNodeKey(connection, rootFolder, signal))) {
-    const message = "restarting its engine, which has waited for a leader since it was unlocked";
-    emit(context, { event: "note", machine: engine.name, message });
-    await restartEngine(connection, signal);
+    const why = ", which has waited for a leader since it was unlocked";
+    await restartIdleEngine(context, { connection, engine }, why, signal);
   }
   await engine.swarm.leave(true, signal);
 }

@@ -44,7 +44,7 @@ export async function portError(
   return new BeltError("host.unfit", `${name}: ${takenText(taken)}`, { hint: freeingAdvice(name, taken, true) });
 }
 
-/** {@link portError} for a manager; also `undefined` if it cannot be asked. */
+/** {@link portError} for a manager. */
 export async function managerPortError(
   context: LiveCluster,
   machine: Machine,
@@ -56,5 +56,5 @@ export async function managerPortError(
     role: "manager",
     dataPathPort: dataPathPortOf(context),
   } as const;
-  return await portError(context, needs, signal).catch(() => void signal.throwIfAborted());
+  return await portError(context, needs, signal);
 }

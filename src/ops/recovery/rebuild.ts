@@ -1,9 +1,9 @@
-import { answerDeadlineMs, type ClusterContext, emit, machinesByName, reach } from "../../core/context.ts";
+import { answerDeadlineMs, type ClusterContext, machinesByName, reach } from "../../core/context.ts";
 import { swarmAddresses } from "../../core/hosts/advertise.ts";
 import { readHostFacts } from "../../core/hosts/inspect/host-facts.ts";
 import { endRedirection, redirectManagers } from "../../core/hosts/redirect-managers.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
-import { findRoot, openNodeKey, restartEngine, restartOutsideSwarm } from "../../core/hosts/swarm-state.ts";
+import { findRoot, openNodeKey, restartOutsideSwarm } from "../../core/hosts/swarm-state.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { canLead, until } from "../../core/run/node-wait.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
@@ -15,6 +15,7 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import { expiredAs } from "../membership/expired.ts";
 import { markRebuilt } from "../membership/mark-rebuilt.ts";
 import { applyPower } from "../membership/power.ts";
+import { restartIdleEngine } from "../membership/restart-idle.ts";
 import { holdUnlockKey, unlockAgain } from "../membership/unlock.ts";
 import { managerPortError } from "../membership/verify-ports.ts";
 import type { Found } from "./find-recovery.ts";
@@ -110,7 +111,7 @@ export async function startAlone(
     const isLocked = unlockKeys.length > 0 && (await openNodeKey(connection, { rootFolder, unlockKeys }, signal));
     if (renews) await restartOutsideSwarm(connection, signal);
     // A locked engine cannot start the swarm alone, and being unlocked would not end without other managers.
-    else if (swarm.state === "locked") await restartEngine(connection, signal);
+    else if (swarm.state === "locked") await restartIdleEngine(context, session, ", which is locked", signal);
     await engine.swarm.startAlone({ ...addresses, autolock: context.spec.swarm.autolock ?? isLocked }, signal);
     if (renews)
       await until(
@@ -126,12 +127,12 @@ export async function startAlone(
 
 /** An engine that started without a leader may not set up gossip when it becomes one. It ran no tasks until now. */
 async function restartIfDeaf(context: ClusterContext, machine: Machine, signal: AbortSignal): Promise<void> {
-  const error = await managerPortError(context, machine, signal);
+  // The rebuild goes on without an answer: the manager's last check asks again.
+  const error = await managerPortError(context, machine, signal).catch(() => signal.throwIfAborted());
   if (!error) return;
-  emit(context, { event: "note", machine: machine.name, message: `restarting its engine: ${error.message}` });
   const { connection, engine } = await reach(context, machine, signal);
   await holdUnlockKey(context, { machine }, signal);
-  await restartEngine(connection, signal);
+  await restartIdleEngine(context, { connection, engine }, `: ${error.message}`, signal);
   await unlockAgain(context, engine, signal);
   await until(context, `${machine.name} did not become the leader again`, signal, (inner) => canLead(engine, inner));
 }
