@@ -1,4 +1,4 @@
-import { mkdir, rm } from "node:fs/promises";
+import { mkdir, rm, symlink } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { program } from "../../src/cli/program.ts";
@@ -179,6 +179,18 @@ it.each(Object.values(lines))("belt %s --dry-run asks nothing and changes nothin
   const { code, output } = await dry(line);
   expect(code, output).toBe(0);
   expect(output).toContain(said);
+});
+
+it.each([
+  ["backups", false],
+  ["new-folder", false],
+  ["loop", true],
+])("the dry run of a backup to %s warns of its store: %s", async (place, warns) => {
+  const folder = path.join(shop.path, place);
+  if (warns) await symlink(folder, folder);
+  const { code, output } = await shop.run(`backup --to ${place} --dry-run`);
+  if (warns) await rm(folder);
+  expect([code, output.includes("its store cannot be read")], output).toEqual([0, warns]);
 });
 
 it.each([

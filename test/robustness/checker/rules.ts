@@ -113,7 +113,8 @@ export const rules: Readonly<Record<string, Rule>> = {
     if (dryRun && isQuiet) for (const thing of changes(before, dryRun.after)) yield `a dry run changed ${thing}`;
     if (!command || step.meanwhile) return;
     // A dry run ends at the first change, and backups cannot be listed before restic is installed.
-    const isCutShort = dryRun?.output.includes("Would install restic");
+    // Nor can it tell whether a store that it cannot read takes a write.
+    const isCutShort = /Would install restic|its store cannot be read/.test(dryRun?.output ?? "");
     if (dryRun && !isCutShort && changes(before, dryRun.after).length === 0) {
       const onlyPrints = /^(up|stack (deploy|rollback))\b/.test(command.line);
       const refuses =

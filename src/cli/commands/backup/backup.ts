@@ -63,6 +63,7 @@ export const backup: CliCommand = {
     if (!call.flag("--overwrite")) await refuseExisting(target, context.signal);
     const where = target.file === undefined ? target.place.name : `${target.place.name}/${target.file}`;
     wouldDo(context, `back up ${cluster.name} to ${where}`);
+    if (context.globals.dryRun) await warnIfUnreadable(context, target);
     const readers = await readersFor(context, call, cluster);
     const { view, report } = await cluster.backups.source(context.signal);
     if (report.verdict === "ask" && !(await agreeToPause(context, view.name, report.reasons)))
@@ -93,6 +94,14 @@ async function refuseExisting({ place, file }: NamedStore, signal: AbortSignal):
   throw new BeltError("usage.invalid", `${place.name}/${file} already exists`, {
     reason: "exists",
     hint: "Give a folder instead, where each backup gets its own name, or add --overwrite.",
+  });
+}
+
+/** No refusal: credentials may be allowed to write, but not to list. */
+async function warnIfUnreadable(context: CliContext, { place }: NamedStore): Promise<void> {
+  await place.list(context.signal).catch((error: unknown) => {
+    context.signal.throwIfAborted();
+    say(context, `Warning: the backup may fail, since its store cannot be read: ${messageOf(error)}`);
   });
 }
 
