@@ -18,7 +18,7 @@ export type FindingCode =
   | "container.not-starting"
   | `data.${"destroyed" | "left" | "may-move" | "moved-away" | "stranded" | "unmounted" | "covered" | "service-removed"}`
   | `data.${"of-other-stack" | "volume-moved" | "unfit-target" | "job-running" | "start-first" | "shared-by-replicas"}`
-  | "data.shared-by-services"
+  | `data.${"shared-by-services" | "migration-waits"}`
   | `disks.${"full" | "nearly-full" | "unavailable"}`
   | `dns.${"missing" | "dead-address" | "other-zone"}`
   | `drifted.${"machine" | "engine" | "role" | "data-path-port" | "address-pools"}`

@@ -27,9 +27,9 @@ const running = async (rig: Rig, flags = "") =>
     ([, name]) => name,
   );
 
-async function deploy(rig: Rig, name: string, stack: object): Promise<string> {
+async function deploy(rig: Rig, name: string, stack: object, code = 0): Promise<string> {
   await writeFile(path.join(cwdOf(rig), `${name}.yml`), JSON.stringify({ version: "3.8", ...stack }));
-  return await must(rig, `stack deploy -c ${name}.yml ${name}`);
+  return await must(rig, `stack deploy -c ${name}.yml ${name}`, code);
 }
 
 function shop(labels: object, release = "1") {
@@ -265,6 +265,56 @@ it("a pinned service waits when its machine is made again, and follows its backu
   await deployed("app", "2");
   expect(await must(rig, "docker service inspect -f {{.Spec.TaskTemplate.Placement}} app_db")).toContain("==mg1]");
   expect(await starts("mg1")).toBe(3);
+}, 900_000);
+
+it("no running service changes ahead of its migration while its stack waits for data, as a whole or on one node", async () => {
+  await using store = await temporaryFolder();
+  await using rig = await openRig("loss-order", `${managersAndWorkers(1)}backup: { to: ${store.path}, volumes: {} }\n`);
+  await must(rig, "up --yes");
+  await pushPostgres(rig);
+  const deployed = (name: string, RELEASE: string, work: string, code = 0) => {
+    const [home, place] = name === "whole" ? ["mg1", at("node1")] : ["node1", { mode: "global" }];
+    const own = { endpoint_mode: "dnsrr", ...at(home) };
+    const client = { ...idle, environment: { RELEASE }, deploy: own };
+    const services = {
+      files: {
+        ...idle,
+        user: "0",
+        command: ["sh", "-c", "echo start >>/data/starts; sleep 1d"],
+        volumes: ["data:/data"],
+        deploy: { endpoint_mode: "dnsrr", labels: { "belt.backup": "live" }, ...place },
+      },
+      migrate: { ...client, command: ["sh", "-c", work], deploy: { ...own, mode: "replicated-job" } },
+      web: { ...client, depends_on: { migrate: { condition: "service_completed_successfully" } } },
+    };
+    return deploy(rig, name, { services, volumes: { data: {} } }, code);
+  };
+  const releaseOf = (name: string) =>
+    must(rig, `docker service inspect -f {{.Spec.TaskTemplate.ContainerSpec.Env}} ${name}_web`);
+
+  await deployed("whole", "1", "true");
+  await must(rig, "volume backup");
+  await removeAtProvider(cwdOf(rig), rig.name, "node1");
+  await must(rig, "up --yes");
+  await pushPostgres(rig);
+  await deployed("whole", "1", "true");
+  const refusal = await deployed("whole", "2", "true", 4);
+  await must(rig, "stack deploy -c whole.yml whole --service files");
+  expect(await releaseOf("whole")).toContain("RELEASE=1");
+  await must(rig, /first run `(.*?)`/.exec(refusal)[1]);
+  await deployed("whole", "2", "true");
+  expect(await releaseOf("whole")).toContain("RELEASE=2");
+
+  await deployed("part", "1", "true");
+  await must(rig, "volume backup");
+  await must(rig, "backup --yes");
+  await removeAtProvider(cwdOf(rig), rig.name, "mg1");
+  await must(rig, `restore ${store.path} ${briefly}`);
+  await pushPostgres(rig);
+  expect(await deployed("part", "2", "false", 1)).toContain("no task of part_files on another node starts");
+  expect(await releaseOf("part")).toContain("RELEASE=1");
+  await deployed("part", "2", "true");
+  expect(await releaseOf("part")).toContain("RELEASE=2");
 }, 900_000);
 
 it("a locked single manager starts nothing when its restore is killed, and pins follow to another host", async () => {

@@ -60,7 +60,7 @@ import { removedHaveStopped, removeObject, removeUnneeded, unneededIn } from "./
 import { isUnstarted, runMigration } from "./run-migration.ts";
 import { nodesRunning, sampler } from "./sample.ts";
 import type { StackDiff, StackOptions } from "./types.ts";
-import { waitFor, waitingSpec, waitingWarnings, waitOf } from "./waiting.ts";
+import { waitFor, waitingSpec, waitingWarnings } from "./waiting.ts";
 import { writeService } from "./write-service.ts";
 
 /** A plan to carry out. */
@@ -202,11 +202,12 @@ async function migrate(
   signal: AbortSignal,
 ): Promise<Remainder> {
   const { plan, managers } = applying;
-  const { services: all, needs = new Map(), credentials } = plan.desired;
+  const { needs = new Map(), credentials } = plan.desired;
+  const all = plan.desired.services.filter((spec) => !waitFor(plan.live, spec));
   const scope = plan.live.name;
   let { writes, before } = applying;
   const stages = stagesOf({ services: all, needs, written: new Set(byName(writes).keys()), verdicts: before.verdicts });
-  if (stages.length === 0 || [...plan.live.services.values()].some(waitOf)) return { writes, before };
+  if (stages.length === 0) return { writes, before };
   const startedMs = context.deps.clock.elapsed();
   const started: string[] = [];
   for (const services of stages) {

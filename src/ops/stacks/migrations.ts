@@ -21,17 +21,19 @@ interface Ordering {
   readonly verdicts: ReadonlyMap<string, Verdict>;
 }
 
+/** The migrations that have not completed in their new form. Pure. */
+export function dueMigrations({ services, written, verdicts }: Omit<Ordering, "needs">): readonly RawObject[] {
+  const isDue = (name: string): boolean => written.has(name) || verdicts.get(name)?.state !== "done";
+  return services.filter((spec) => isMigration(spec) && isDue(nameOf(spec)));
+}
+
 /**
- * The services that must converge, stage by stage, before a deploy changes the others: the migrations that have not completed in their
- * new form, and what they need and is not up. A service that is up stays as it is until the migrations have succeeded. Pure.
+ * The services that must converge, stage by stage, before a deploy changes the others: the migrations that are due, and what they
+ * need and is not up. A service that is up stays as it is until the migrations have succeeded. Pure.
  */
 export function stagesOf({ services, needs, written, verdicts }: Ordering): readonly (readonly RawObject[])[] {
-  const isDone = (name: string): boolean => verdicts.get(name)?.state === "done";
   const isUp = (name: string): boolean => (verdicts.get(name)?.ready ?? 0) > 0;
-  const due = services
-    .filter(isMigration)
-    .map(nameOf)
-    .filter((name) => written.has(name) || !isDone(name));
+  const due = dueMigrations({ services, written, verdicts }).map(nameOf);
   const needed = withNeeded(due, needs);
   let left = services.filter((spec) => {
     const name = nameOf(spec);

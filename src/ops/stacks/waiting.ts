@@ -29,7 +29,9 @@ export function waitingSpec(live: LiveStack, spec: RawObject): RawObject | undef
 /** The warning that some of these services stay stopped, if any do. */
 export function waitingWarnings(services: Iterable<LiveService>): readonly string[] {
   const all = [...services];
-  const order = all.some(({ spec }) => isMigration(spec)) ? ", and a migration that is due then runs last" : "";
+  const holdsJobs = all.map(waitOf).some((halt) => halt && !halt.avoids);
+  const order =
+    holdsJobs && all.some(({ spec }) => isMigration(spec)) ? ", and a migration that is due then runs last" : "";
   const byCommand = Map.groupBy(all.filter(waitOf), (one) => waitOf(one)?.command);
   const titleOf = (one: LiveService): string => (waitOf(one)?.avoids ? `${one.name} on another node` : one.name);
   return [...byCommand].map(

@@ -23,6 +23,7 @@ import { takenHostPorts, unappliedPlacement } from "./room.ts";
 import { compareStored } from "./stored.ts";
 import { subjectsOf } from "./subject.ts";
 import { disturbedWork } from "./under-way.ts";
+import { unmigrated } from "./unmigrated.ts";
 import { unpinnedData } from "./unpinned.ts";
 import { compareVolumes, hasSettings } from "./volumes.ts";
 import { secondWriters } from "./writers.ts";
@@ -83,6 +84,7 @@ export async function compareStack(
       oneForEach(unpinned.flat(), left),
       secondWriters(plan, subjects),
       disturbedWork(plan, subjects, before),
+      unmigrated(plan, before),
       ports,
       placement,
       disks.unknown(),
