@@ -89,8 +89,10 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
     const step = drawn.advice === undefined ? drawn : { ...drawn, line: adviceAfter(entries.at(-1))[drawn.advice] };
     const { line, folder, meanwhile, rehearsed } = step;
     const reject = step.edit ? edit(step.edit) : undefined;
-    if (folder === "pipeline" || line?.startsWith("import")) stage.empty(folder);
-    if (folder === "pipeline") await belt({ line: "import ../shop.age", folder });
+    // Advice is followed in the job that got it.
+    const isNewJob = folder === "pipeline" && (step.advice === undefined || entries.at(-1).step.folder !== folder);
+    if (isNewJob || line?.startsWith("import")) stage.empty(folder);
+    if (isNewJob) await belt({ line: "import ../shop.age", folder });
     const plan = () => belt({ line: "plan --detailed-exit-code", folder });
 
     const before = await probe(stage);

@@ -72,8 +72,13 @@ export function harm(line: string, before: Probe, after: Probe): readonly string
   return Object.keys(before.answers)
     .filter((service) => before.answers[service].length > 0 && !after.answers[service]?.length)
     .filter((service) => !isErratic(service, before) && !isErratic(service, after))
-    .filter((service) => !asksToEnd(line, service, before));
+    .filter((service) => !asksToEnd(line, service, before))
+    .filter((service) => !before.answers[service].every((name) => learnsOfDrain(name, before, after)));
 }
+
+/** A node that was drained while it was down stops its tasks when it returns. */
+const learnsOfDrain = (name: string, before: Probe, after: Probe): boolean =>
+  /^down drain/.test(before.machines[name]?.node ?? "") && /^ready drain/.test(after.machines[name]?.node ?? "");
 
 function asksToEnd(line: string, service: string, before: Probe): boolean {
   if (/^(down|stack rm|docker|ssh|restore)\b/.test(line) || line.includes(`shop_${service}=0`)) return true;
