@@ -368,7 +368,8 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
     fix: "Rebuild a lost journal with `belt refresh FILE`. Lost keys can only be restored from a copy, an export or a backup.",
   },
   "disk.full": {
-    meaning: "The disk is full on the computer that runs belt, or on a machine that is about to become a manager.",
+    meaning:
+      "The disk is full on the computer that runs belt, or on a machine that is about to become a manager or to restart its engine.",
     fix: "Free some space, then run the command again.",
   },
   "disk.refused": {

@@ -8,7 +8,7 @@ import { type InspectContext, type Inspection, inspectingFirst, type Step, type 
 import { applicationFor, keysAround, tlsAddress } from "./configuration.ts";
 import { type EngineFit, isUnconfigured, keptFit, mtusOf, newFit, requireFreeBridges, usualMtu } from "./engine-fit.ts";
 import { type LastLog, lastLog, readLastLog } from "./engine-log.ts";
-import { requireSameStorage } from "./engine-storage.ts";
+import { requireRoomToRestart, requireSameStorage } from "./engine-storage.ts";
 import {
   type Application,
   applicationFailures,
@@ -142,7 +142,10 @@ function runsDisabled(fields: Fields, { engineActive }: HostFacts): boolean {
 /** Changes nothing if restarts of engines are paused when its turn comes. */
 async function bringUpAll(context: StepContext, application: Application, signal: AbortSignal): Promise<Effect> {
   const restarts = application.restart && context.facts.engineActive;
-  if (restarts) context.beforeRestart?.();
+  if (restarts) {
+    context.beforeRestart?.();
+    await requireRoomToRestart(context, signal);
+  }
   let effect: Effect = "unchanged";
   const work = async (): Promise<void> => {
     if (restarts) await noteRestart(context, signal);

@@ -176,6 +176,20 @@ describe("a restart", () => {
     await configureEngine.run(context, signal());
     expect(context.notes).toEqual(notes);
   });
+
+  it.each([
+    ["is refused if root cannot write", { full: "/var/lib/docker" }, "disk.full"],
+    ["goes ahead if root can still write", {}, undefined],
+  ])("on a disk without free space %s", async (_, found, code) => {
+    const written = { ...read(found), command: "# beltkit: try a write to the engine's disk" };
+    const connection = new ScriptedConnection([read({ ...configured, applied: "no" }), written, applied]);
+    const context = contextOf(connection, {
+      facts: { ...facts, engineActive: true, freeDiskMiB: 0 },
+      engine: engineThat({ version, info: info(1) }),
+    });
+    expect((await configureEngine.run(context, signal()).catch((error) => error)).code).toBe(code);
+    expect(context.notes).toHaveLength(code ? 0 : 1);
+  });
 });
 
 describe("what cannot go together with it is refused by name, with nothing changed", () => {
