@@ -34,7 +34,7 @@ export async function health(
     ofVolumes(context, observed, picture, signal),
     ofWatcher(context, observed, signal),
     exposedWatchers(context, observed),
-    picture.then((one) => ofBalancer(context, one)),
+    picture.then((one) => ofBalancer(context, one, signal)),
     ofRecords(context, picture, options, signal),
   ]);
   return found.flat().map(conditionOf);
@@ -48,8 +48,16 @@ async function ofAccess(context: ClusterContext, observed: Observed, signal: Abo
   return accessFindings(survey).filter(({ code }) => code === "access.ended");
 }
 
-async function ofBalancer(context: ClusterContext, { balancer, observed }: Picture): Promise<readonly Finding[]> {
-  return balancer ? (await import("../core/health/balancer.ts")).balancerFindings(context, balancer, observed) : [];
+async function ofBalancer(
+  context: ClusterContext,
+  { balancer, observed }: Picture,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  if (!balancer) return [];
+  const findings = (await import("../core/health/balancer.ts")).balancerFindings(context, balancer, observed);
+  if (balancer.kind !== "found" || !balancer.settings?.proxyProtocol) return findings;
+  const { rejectedHeaders } = await import("../core/health/proxy-header.ts");
+  return [...findings, ...(await rejectedHeaders(context, balancer, signal))];
 }
 
 /** They are read beside the rest of the picture, so that no other check waits for the DNS service. */

@@ -11,6 +11,7 @@ import { systemClock } from "../util/async/clock.ts";
 import { answerTimeoutOf, lockWaitOf, withAnswerTimeout } from "../util/async/patience.ts";
 import { pathExists } from "../util/fs/host-files.ts";
 import { probePort } from "../util/net/probe-port.ts";
+import { rejectsAtOnce } from "../util/net/rejects-at-once.ts";
 import { runProcess } from "../util/process/processes.ts";
 import { surroundings } from "../util/process/surroundings.ts";
 import { jitter } from "../util/random.ts";
@@ -127,6 +128,7 @@ function workspaceFor(options: WorkspaceOptions): Workspace & ClusterOpener {
     providers: withPlugins(providers, own),
     connect: createConnect({ clock: around.clock }),
     probePort,
+    rejectsAtOnce,
   };
   return workspaceOn(around, async () => parts, {
     trust: typeof trust === "function" ? trust : ({ name }) => trust.includes(name),

@@ -8,7 +8,7 @@ import { guardCommand } from "../util/read-only.ts";
 import type { ClusterOpener, Description, Workspace } from "./workspace.ts";
 
 /** The parts with outside effects. */
-export type Parts = Pick<Dependencies, "run" | "providers" | "connect" | "readPage" | "probePort">;
+export type Parts = Pick<Dependencies, "run" | "providers" | "connect" | "readPage" | "probePort" | "rejectsAtOnce">;
 
 /** What a workspace gets from the process. */
 export type Surroundings = Omit<Dependencies, "emit" | "plugins" | "store" | keyof Parts | keyof Prompts>;

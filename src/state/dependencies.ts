@@ -4,6 +4,7 @@ import type { RefusedLogins } from "../ssh/openssh/refused-logins.ts";
 import type { Clock } from "../util/async/clock.ts";
 import type { ProbePort } from "../util/net/probe-port.ts";
 import type { ReadPage } from "../util/net/read-page.ts";
+import type { RejectsAtOnce } from "../util/net/rejects-at-once.ts";
 import type { RunProcess } from "../util/process/processes.ts";
 import type { Surroundings } from "../util/process/surroundings.ts";
 import type { Secret } from "../util/secret.ts";
@@ -40,6 +41,8 @@ export interface Dependencies extends Surroundings {
   readonly readPage?: ReadPage;
   /** Sends a request through a balancer that is being edited; absent to send none. */
   readonly probePort?: ProbePort;
+  /** Connects to a balancer that sends PROXY headers; absent to leave that check out. */
+  readonly rejectsAtOnce?: RejectsAtOnce;
   /** Where journals, locks and cluster files are kept. */
   readonly store: Store;
 }

@@ -10,7 +10,7 @@ export type FindingCode =
   | `backup.${"unchecked" | "verify-failed" | "verify-overdue"}`
   | `backup.${"volumes-uncovered" | "volumes-pending" | "volumes-shrunk" | "volumes-damaged"}`
   | `balancer.${"missing" | "no-targets" | "left-out" | "empty-groups" | "check-fails" | "port-unpublished"}`
-  | `balancer.${"port-partly-published" | "proxy-stopped" | "port-taken" | "machine-off"}`
+  | `balancer.${"port-partly-published" | "proxy-stopped" | "port-taken" | "machine-off" | "rejects-clients"}`
   | `certificates.${"expired" | "expiring" | "external-ca" | "ca-lost" | "ca-outdated" | "rotation-interrupted"}`
   | `certificates.${"rotation-pending" | "old-ca-trusted" | "old-keys-restored"}`
   | "clocks.skewed"

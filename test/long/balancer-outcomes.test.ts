@@ -51,9 +51,10 @@ async function belt(line: string, exitCode = 0): Promise<string> {
 }
 
 /** Runs the commands that `status` prints for a problem. */
-async function runFixOf(code: string): Promise<void> {
+async function runFixOf(code: string, ...flags: string[]): Promise<void> {
   const { conditions } = JSON.parse((await rig.belt("status", "--json")).stdout);
-  for (const [, ...words] of conditions.find((one) => one.code === code).commands) await belt(words.join(" "));
+  for (const [, ...words] of conditions.find((one) => one.code === code).commands)
+    await belt([...words, ...flags].join(" "));
   await expect.poll(bothServe).toBe(true);
   await belt("status --check");
 }
@@ -86,6 +87,13 @@ it.for([
   await describeWith();
   await belt("up --yes");
   expect(await belt("plan")).toContain("No changes");
+});
+
+it("reports a PROXY header that the server rejects, although the checks pass", async () => {
+  await describeWith("ports: [80], proxyProtocol: true");
+  await belt("up --yes --allow-outage");
+  await belt("status --check", 6);
+  await runFixOf("balancer.rejects-clients", "--yes");
 });
 
 it("announces the undoing of an edit by hand, and undoes it in the running HAProxy too", async () => {

@@ -18,7 +18,9 @@ export async function realParts({ clock, env }: Pick<Dependencies, "clock" | "en
   };
   const probePort: Parts["probePort"] = async (...args) =>
     (await import("../../util/net/probe-port.ts")).probePort(...args);
-  return { run: runProcess, providers, connect, readPage, probePort };
+  const rejectsAtOnce: Parts["rejectsAtOnce"] = async (...args) =>
+    (await import("../../util/net/rejects-at-once.ts")).rejectsAtOnce(...args);
+  return { run: runProcess, providers, connect, readPage, probePort, rejectsAtOnce };
 }
 
 /** The library for the commands. */

@@ -1,3 +1,4 @@
+import { isIPv4 } from "node:net";
 import type { Machine } from "../../providers/provider.ts";
 import type { Balancer, BalancerDriver, BalancerSettings, Target } from "../../providers/resources/balancer.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
@@ -118,6 +119,11 @@ async function find(
 
 function addressOf({ addresses, hostname }: Balancer): BalancerAddress {
   return { addresses, ...(hostname && { hostname: hostname.name }) };
+}
+
+/** The host that a test client connects to. */
+export function clientHost({ hostname, addresses }: BalancerAddress): string | undefined {
+  return hostname ?? addresses.find((one) => isIPv4(one)) ?? addresses[0];
 }
 
 /** What is wrong with a balancer. A check without a result is no fault: some clouds report none. Pure. */

@@ -1,4 +1,3 @@
-import { isIPv4 } from "node:net";
 import type { BalancerPort, BalancerSettings } from "../../providers/resources/balancer.ts";
 import { differences } from "../../providers/resources/balancer-kind.ts";
 import type { SwarmService } from "../../swarm/engine.ts";
@@ -9,7 +8,7 @@ import { visibleLine } from "../../util/text/visible.ts";
 import { balancerOf } from "../resources/balancer.ts";
 import { standingIn } from "../resources/scope.ts";
 import { portsText } from "../traffic/in-service.ts";
-import type { FoundBalancer } from "./balancer.ts";
+import { clientHost, type FoundBalancer } from "./balancer.ts";
 import type { Comparison, Damage } from "./damage.ts";
 import type { Picture, PictureContext } from "./picture.ts";
 import { proxyFinding } from "./proxies.ts";
@@ -243,8 +242,8 @@ export class TrafficWatch {
   }
 
   /** The worst answer to some requests. */
-  async #ask({ hostname, addresses }: FoundBalancer, port: number, signal: AbortSignal): Promise<number | boolean> {
-    const host = hostname ?? addresses.find((one) => isIPv4(one)) ?? addresses[0];
+  async #ask(balancer: FoundBalancer, port: number, signal: AbortSignal): Promise<number | boolean> {
+    const host = clientHost(balancer);
     let worst: number | boolean = true;
     for (let left = probes; left > 0; left -= 1) {
       const answer = host !== undefined && (await this.#context.deps.probePort?.(host, port, signal));
