@@ -298,8 +298,10 @@ it("no running service changes ahead of its migration while its stack waits for 
   await must(rig, "up --yes");
   await pushPostgres(rig);
   await deployed("whole", "1", "true");
+  expect(await must(rig, "status --check", 6)).not.toContain("service update --force");
   const refusal = await deployed("whole", "2", "true", 4);
-  await must(rig, "stack deploy -c whole.yml whole --service files");
+  await must(rig, "stack deploy -c whole.yml whole --service files --service migrate");
+  await deployed("whole", "2", "true", 4);
   expect(await releaseOf("whole")).toContain("RELEASE=1");
   await must(rig, /first run `(.*?)`/.exec(refusal)[1]);
   await deployed("whole", "2", "true");

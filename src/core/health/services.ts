@@ -186,8 +186,9 @@ function findingsOf(
     ];
   }
   const { pinnedTo, haltedBy } = service.goal;
+  if (haltedBy) return [problem("services.short", name, what, details)]; // its reason names the command that starts it
   const homes = nodes.filter(({ hostname }) => hostname === pinnedTo);
-  if (pinnedTo && !haltedBy && !homes.some(isOpen)) return [awayFromHome(name, what, homes.at(-1) ?? pinnedTo)];
+  if (pinnedTo && !homes.some(isOpen)) return [awayFromHome(name, what, homes.at(-1) ?? pinnedTo)];
   // A task that failed would fail again; one that was only stopped needs no more than a start.
   const isStopped = down.length > 0 && down.every(({ error }) => error === "");
   const mayLeaveData = service.constraints.length === 0 && service.mounts?.some(({ type }) => type === "volume");

@@ -4,12 +4,14 @@ import { replacesTasks } from "../differences.ts";
 import { dueMigrations, withNeeded } from "../migrations.ts";
 import type { StackPlan } from "../plan.ts";
 import type { Sample } from "../sample.ts";
-import { waitFor } from "../waiting.ts";
+import { waitFor, waitOf } from "../waiting.ts";
 
 /** Finds the services that would get new tasks at once, while a migration that they depend on waits for data. Pure. */
 export function unmigrated({ live, desired, writes }: StackPlan, { verdicts }: Sample): readonly Finding[] {
   const { services, needs = new Map() } = desired;
-  const written = new Set(writes.map(({ spec }) => nameOf(spec)));
+  // An earlier deploy may have written the migration.
+  const waiting = [...live.services.values()].filter(waitOf);
+  const written = new Set([...writes, ...waiting].map(({ spec }) => nameOf(spec)));
   const held = dueMigrations({ services, written, verdicts }).filter((spec) => waitFor(live, spec));
   return writes.flatMap(({ spec, changed }) => {
     const [name, own] = [nameOf(spec), waitFor(live, spec)];
