@@ -111,7 +111,7 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
     const after = await probeUntil((found) =>
       step.repair || (isRepairing && line === deploy && command.code === 0)
         ? isWhole(found)
-        : command?.code !== 0 || harm(line, before, found).length === 0,
+        : command?.code !== 0 || harm(line, before, found, world).length === 0,
     );
     const planAfter = line === "up" && command.code === 0 ? await plan() : undefined;
 

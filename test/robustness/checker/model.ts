@@ -1,6 +1,6 @@
 import { wordsOf } from "./advice.ts";
 import { isBalancer } from "./clients.ts";
-import type { Check, Entry, Probe } from "./history.ts";
+import type { Check, Entry, Probe, World } from "./history.ts";
 
 /** The times that the rules allow, in seconds. */
 export const limits = {
@@ -68,11 +68,11 @@ export function defects(probe: Probe): readonly string[] {
 export const isWhole = (probe: Probe): boolean => defects(probe).length === 0;
 
 /** What answered before a command and not after it, although the user had not asked for that. */
-export function harm(line: string, before: Probe, after: Probe): readonly string[] {
+export function harm(line: string, before: Probe, after: Probe, world: World): readonly string[] {
   return Object.keys(before.answers)
     .filter((service) => before.answers[service].length > 0 && !after.answers[service]?.length)
     .filter((service) => !isErratic(service, before) && !isErratic(service, after))
-    .filter((service) => !asksToEnd(line, service, before))
+    .filter((service) => !asksToEnd(line, service, before, world))
     .filter((service) => !before.answers[service].every((name) => learnsOfDrain(name, before, after)));
 }
 
@@ -80,13 +80,13 @@ export function harm(line: string, before: Probe, after: Probe): readonly string
 const learnsOfDrain = (name: string, before: Probe, after: Probe): boolean =>
   /^down drain/.test(before.machines[name]?.node ?? "") && /^ready drain/.test(after.machines[name]?.node ?? "");
 
-function asksToEnd(line: string, service: string, before: Probe): boolean {
+function asksToEnd(line: string, service: string, before: Probe, world: World): boolean {
   if (/^(down|stack rm|docker|ssh|restore)\b/.test(line) || line.includes(`shop_${service}=0`)) return true;
   if (!/^(stop|rm|release|evacuate|swarm (drain|leave))\b/.test(line)) return false;
   const isNamed = (machine: string) => wordsOf(line).includes(machine);
   if (isBalancer(service)) return isNamed(service) || before.answers.web.every(isNamed);
-  // These commands promise to move the tasks that can move, except `stop`.
-  const canMove = service === "api" || line.includes("--copy-volumes");
+  // These commands promise to move the tasks that can move, except `stop`. A data disk is not copied: it waits for its next machine.
+  const canMove = service === "api" || (line.includes("--copy-volumes") && world.data !== "disk");
   if (canMove && service !== "web" && !line.startsWith("stop") && !activeNodes(before).every(isNamed)) return false;
   return before.answers[service].every(isNamed);
 }

@@ -23,9 +23,9 @@ const restoresInPlace = /^volume restore (?!.*--as)/;
 
 /** What belt promises. Rule 1 comes first. */
 export const rules: Readonly<Record<string, Rule>> = {
-  *"A command that succeeds has done no harm"({ step, command, before, after }) {
+  *"A command that succeeds has done no harm"({ step, command, before, after }, _, { world }) {
     if (command?.code !== 0 || (step.meanwhile && !step.meanwhile.signal)) return;
-    for (const service of harm(command.line, before, after))
+    for (const service of harm(command.line, before, after, world))
       yield `${service} answered before belt ${command.line}, and not after it`;
   },
 
