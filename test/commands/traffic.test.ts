@@ -214,6 +214,21 @@ describe("waits", () => {
     expect(world.steps()).toBe(`${out("node1", "restart")}, pause node1, restart node1, target in node1`);
   });
 
+  it("only as long as checks take for an unhealthy target that returns beside the command's own", async () => {
+    await using world = await open(balancer + groupsOf("mg1", "node[1:3]"));
+    await world.power("stop", "node1");
+    world.change(({ balancer: now }) => ({
+      balancer: {
+        ...now,
+        targets: Object.fromEntries(Object.entries(now.targets).filter(([, one]) => one.name !== "node2")),
+      },
+    }));
+    world.set({ failing: ["node2"] });
+    await world.power("start", "node1");
+    expect(world.notes()).toContainEqual(expect.stringContaining("node2 as healthy on port 80 within 30 s"));
+    expect(JSON.stringify(world.events)).not.toMatch(/\(\d{3} s of at most 300 s\)/);
+  });
+
   it("for a new machine, and removes no old one if it stays unhealthy", async () => {
     await using world = await open(balancer + groups);
     world.set({ failing: ["node3"] });

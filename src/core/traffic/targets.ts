@@ -99,7 +99,7 @@ export class Targets {
    */
   async untilHealthy(
     coming: readonly Coming[],
-    { placed, ms }: { readonly placed: Placed; readonly ms: number },
+    { placed, msFor }: { readonly placed: Placed; readonly msFor: (name: string) => number },
     signal: AbortSignal,
   ): Promise<ReadonlyMap<string, BeltError>> {
     const { deps } = this.#context;
@@ -114,12 +114,14 @@ export class Targets {
     const isBlind = this.#last.every(({ health }) => health.every(({ status }) => status === "unknown"));
     if (late().length > 0) {
       const what = () => `the balancer does not see ${names(late())} as healthy`;
-      await this.#until({ ms, what }, () => late().length === 0, signal);
+      const [startMs, ms] = [deps.clock.elapsed(), Math.max(...coming.map(({ view }) => msFor(view.name)))];
+      const isOverdue = ({ view }: Coming): boolean => deps.clock.elapsed() - startMs >= msFor(view.name);
+      await this.#until({ ms, what }, () => late().every(isOverdue), signal);
     } else if (isBlind && placed.services.length > 0) {
       const wait = { ms: checksMs, what: `the balancer needs time to check ${names(coming)}` };
       await withProgress(deps, wait, signal, () => deps.clock.sleep(checksMs, signal));
     }
-    return new Map(late().map((one) => [one.view.name, this.#unhealthy(one.view, lacking(one), ms)]));
+    return new Map(late().map((one) => [one.view.name, this.#unhealthy(one.view, lacking(one), msFor(one.view.name))]));
   }
 
   #unhealthy({ machine, node }: Coming["view"], ports: readonly number[], ms: number): BeltError {

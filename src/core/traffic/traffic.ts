@@ -219,7 +219,7 @@ export class Traffic {
       await followMachines(this.#context, this.#standing(seen), signal);
       const [placed] = await Promise.all([this.#placed(seen, signal), targets.read(signal)]);
       const coming = serving().flatMap((view) => (former.includes(view) || isDead(view) ? [] : { view, ports: [] }));
-      const [error] = (await targets.untilHealthy(coming, { placed, ms: healthyMs }, signal)).values();
+      const [error] = (await targets.untilHealthy(coming, { placed, msFor: () => healthyMs }, signal)).values();
       if (error) throw error;
     }
     const result = await edit();
@@ -476,9 +476,10 @@ export class Traffic {
       .map((view) => ({ view, ports: released.get(view.machine.id)?.ports ?? [] }));
     const errors = new Map<string, BeltError>();
     if (targets && coming.length > 0) {
-      const ms = coming.some(({ view }) => required.includes(view.name)) ? healthyMs : checksMs;
+      const msFor = (name: string): number => (required.includes(name) ? healthyMs : checksMs);
       const [placed] = await Promise.all([this.#placed(seen, signal), targets.read(signal)]);
-      for (const [name, error] of await targets.untilHealthy(coming, { placed, ms }, signal)) errors.set(name, error);
+      for (const [name, error] of await targets.untilHealthy(coming, { placed, msFor }, signal))
+        errors.set(name, error);
     }
     await mapBounded(returned, hooksAtOnce, async (view) => {
       if (errors.has(view.name)) return;
