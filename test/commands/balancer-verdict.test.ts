@@ -67,6 +67,7 @@ describe("an edit of the balancer", () => {
     const user = new AbortController();
     world.wait(10_000).then(() => user.abort(new BeltError("interrupted", "interrupted")));
     await expect(world.with((one) => one.up(accepting, user.signal))).rejects.toMatchObject({ code: "interrupted" });
+    expect(world.notes()).toContain("the edit of the balancer may be in effect without having been checked");
     await world.wait(30_000);
     await world.up();
     expect(world.notes()).toContain(`port 80 of the balancer ${fault}. An interrupted command`);

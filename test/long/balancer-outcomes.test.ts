@@ -89,9 +89,10 @@ it.for([
   expect(await belt("plan")).toContain("No changes");
 });
 
-it("reports a PROXY header that the server rejects, although the checks pass", async () => {
+it.for([true, false])("reports a rejected PROXY header that passes the checks, if the file says %s", async (isOn) => {
   await describeWith("ports: [80], proxyProtocol: true");
   await belt("up --yes --allow-outage");
+  await describeWith(`ports: [80], proxyProtocol: ${isOn}`);
   await belt("status --check", 6);
   await runFixOf("balancer.rejects-clients", "--yes");
 });

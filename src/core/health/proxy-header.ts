@@ -1,4 +1,4 @@
-import { belt, type Finding, problem } from "../../util/finding.ts";
+import { belt, type Finding, problem, warning } from "../../util/finding.ts";
 import type { ClusterContext } from "../context.ts";
 import { portsText } from "../traffic/in-service.ts";
 import { clientHost, type FoundBalancer } from "./balancer.ts";
@@ -19,7 +19,7 @@ export async function rejectedHeaders(
   if (host === undefined) return [];
   const checks = balancer.targets.flatMap(({ state, health }) => (state === "in" ? health : []));
   const asked = webPorts
-    .filter((port) => checks.some((one) => one.port === port && one.status === "healthy"))
+    .filter((port) => checks.some((one) => one.port === port && one.status !== "unhealthy"))
     .map(async (port) => {
       for (let left = tries; left > 0; left -= 1) if (!(await deps.rejectsAtOnce?.(host, port, signal))) return [];
       return port;
@@ -30,5 +30,7 @@ export async function rejectedHeaders(
   const fix = spec.balancer?.proxyProtocol
     ? belt("cluster update balancer.proxyProtocol=false").explained("If the servers expect no such header: ")
     : belt("up");
-  return [problem("balancer.rejects-clients", "balancer", message, fix)];
+  // Without the result of a check, there may be no server yet.
+  const hasServer = checks.some(({ port, status }) => ports.includes(port) && status === "healthy");
+  return [(hasServer ? problem : warning)("balancer.rejects-clients", "balancer", message, fix)];
 }

@@ -1,5 +1,5 @@
 import { withHaproxy } from "../../config/read/to-spec.ts";
-import { type ClusterContext, reach } from "../../core/context.ts";
+import { type ClusterContext, emit, reach } from "../../core/context.ts";
 import type { Picture } from "../../core/health/picture.ts";
 import { verdictOf } from "../../core/health/verdict-of.ts";
 import { observe, observeSwarm } from "../../core/observe/observe.ts";
@@ -66,19 +66,26 @@ export async function keepResources(
     return await notePlaces(context, holdings);
   const standing = standingIn(context.spec, await observe(context, true, signal));
   const turns = due.filter(({ risk, resource }) => risk === "cuts-traffic" && resource?.verb === "update");
+  const editsBalancer = turns.some(({ provider }) => provider === "balancer");
   const keep = async (): Promise<boolean> => {
     try {
       return await keepAfter(context, holdings, { standing, due }, signal);
     } finally {
       // Also after a failure: the next command would take a harmful edit for the state before it.
-      if (turns.some(({ provider }) => provider === "balancer") && !signal.aborted)
+      if (editsBalancer && !signal.aborted)
         await (await verdictOf(context))?.requireServed((before) => restoreBalancer(run, before, signal), signal);
     }
   };
   const going = namesWith(turns.some(({ provider }) => provider === "dns") ? run.changes : [], "destroy", "replace");
   const forgotten = observed.machines.filter(isPresent).filter(({ name }) => going.has(name));
   const traffic = turns.length > 0 ? trafficOf(context) : undefined;
-  if (await (traffic?.redirect(keep, forgotten, signal) ?? keep())) results.changed = true;
+  try {
+    if (await (traffic?.redirect(keep, forgotten, signal) ?? keep())) results.changed = true;
+  } catch (error) {
+    const message = "the edit of the balancer may be in effect without having been checked: test its ports yourself";
+    if (editsBalancer && signal.aborted) emit(context, { event: "note", message });
+    throw error;
+  }
 }
 
 /** Gives the balancer the settings and the groups of an earlier picture, and opens the firewalls for them. */
