@@ -369,7 +369,7 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
   },
   "disk.full": {
     meaning:
-      "The disk is full on the computer that runs belt, or on a machine that is about to become a manager or to restart its engine.",
+      "The disk is full on the computer that runs belt, or on a machine that is about to become a manager or whose engine must restart for a change.",
     fix: "Free some space, then run the command again.",
   },
   "disk.refused": {

@@ -7,6 +7,7 @@ import { JumpingClock } from "../support/jumping-clock.ts";
 import { hostnameOf } from "../support/unlike.ts";
 import { mustHave, worldConnect } from "../support/world/host.ts";
 import { engines } from "../support/world/state.ts";
+import { changeMachine } from "../support/world/swarm-copies.ts";
 
 const signal = new AbortController().signal;
 const holdMs = 2_000;
@@ -52,6 +53,18 @@ describe("upgrading engines", () => {
     expect(await upgrade(all, ...names)).toMatchObject({ kind: "unchanged" });
     const current = Object.fromEntries(names.map((name) => [name, "26.1.9"]));
     expect([all.news(), await plan()]).toMatchObject([[], { upgrades: [], current }]);
+  });
+
+  it("leaves an engine with a full disk in service, where a restart only warns", async () => {
+    await using all = await openInWorld(groupsOf("mg1", "node[1:2]"), { hasPower: true });
+    await all.up();
+    all.news();
+    changeMachine(all.folder, "node1", () => ({ isDiskFull: true }));
+    const { error } = (await upgrade(all, "node1")).failures[0];
+    expect([error.code, all.news()]).toEqual(["disk.full", []]);
+    await all.with((cluster) => cluster.machines.restart(["node1"], accepting, signal));
+    expect(all.events).toContainEqual(expect.objectContaining({ event: "note", message: error.message }));
+    expect(all.news().join()).toContain("restart node1");
   });
 
   it("names the machines whose apt is slow to check for upgrades", async () => {

@@ -86,6 +86,21 @@ it("a setting that the engine does not start with stops after one machine, and u
   expect(endingOf(await rig.up())).toBe("unchanged");
 });
 
+it("undo leaves an engine running whose disk is full, and goes through once there is space", async () => {
+  const before = await everything();
+  expect(endingOf(await rig.belt("upgrade", "engine", "node1", "--yes", "--json"))).toBe("done");
+  const engine = () => machines[0].script("systemctl show -p MainPID docker");
+  const running = await engine();
+  // The running engine keeps its open files below the mount.
+  await machines[0].script("mount -t tmpfs -o size=4k full /var/lib/docker");
+  const refused = await rig.belt(...undo);
+  await machines[0].script("umount /var/lib/docker");
+  expect(refused.stdout).toContain("/var/lib/docker on node1 is full");
+  expect(await engine()).toBe(running);
+  expect(endingOf(await rig.belt(...undo))).toBe("done");
+  expect(await everything()).toEqual(before);
+});
+
 it("undo brings back the former version, also if it is killed", async () => {
   const before = await everything();
   const { least } = await leastOfEach(machines, ["web"], async () => {

@@ -1,4 +1,5 @@
 import { type ClusterContext, emit } from "../../core/context.ts";
+import { requireRoomToRestart } from "../../core/hosts/engine/restart-room.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
 import { restartEngine } from "../../core/hosts/swarm-state.ts";
 import type { Session } from "../../core/sessions.ts";
@@ -24,6 +25,7 @@ export async function restartIdleEngine(
     .filter(({ isRunning, labels }) => isRunning && !("com.docker.swarm.service.name" in labels))
     .map(({ name }) => name)
     .sort();
+  if (own.length > 0) await requireRoomToRestart(connection, signal);
   note(`restarting its engine${why}${own.length > 0 ? `. Containers that restart with it: ${own.join(", ")}` : ""}`);
   await restartEngine(connection, signal);
   if (own.length === 0) return;

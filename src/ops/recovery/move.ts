@@ -2,6 +2,7 @@ import { type ClusterContext, emit, machinesByName, reach } from "../../core/con
 import { keptMounts } from "../../core/data/holdings.ts";
 import { swarmAddresses } from "../../core/hosts/advertise.ts";
 import { configureEngine } from "../../core/hosts/engine/configure-engine.ts";
+import { requireRoomToRestart } from "../../core/hosts/engine/restart-room.ts";
 import { keepFirewallsOf } from "../../core/hosts/firewall/host-firewall.ts";
 import { inspectHost } from "../../core/hosts/inspect/inspect-host.ts";
 import { newestSnapshot } from "../../core/hosts/load-state.ts";
@@ -123,6 +124,7 @@ async function moveLeader(
   const addresses = swarmAddresses(context.spec.swarm, machine, facts);
   let former = machine.given?.formerAddress ?? addresses.advertiseAddress;
   if (!isRenewing) {
+    await requireRoomToRestart(connection, signal);
     context.lock.leaveSwarm();
     // The other managers must neither elect a leader nor join before their turn.
     await forAll(
@@ -165,6 +167,7 @@ async function follow(
     .map(({ id, manager }) => ({ id, address: manager.address }));
   // Without a log, a manager joins Raft anew under its node's id. One that has a vote needs its log.
   const joins = isManager && !(node && isMember(node));
+  await requireRoomToRestart(connection, signal);
   await stopForMove(connection, { managers, ...(joins && { without: "raft" }) }, signal);
   await startEngine(context, machine, signal);
   const what = `${name} did not reach the managers at ${managers.map(({ address }) => address).join(", ")}`;

@@ -1,5 +1,6 @@
 import { answerDeadlineMs, type ClusterContext, machinesByName, reach } from "../../core/context.ts";
 import { swarmAddresses } from "../../core/hosts/advertise.ts";
+import { requireRoomToRestart } from "../../core/hosts/engine/restart-room.ts";
 import { readHostFacts } from "../../core/hosts/inspect/host-facts.ts";
 import { endRedirection, redirectManagers } from "../../core/hosts/redirect-managers.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
@@ -107,6 +108,7 @@ export async function startAlone(
   const { rootFolder, swarm } = await readMembership(session, signal);
   const isExpired = async (inner: AbortSignal) => (await expiredAs(context, machine, inner)) !== undefined;
   const renews = !swarm.isManager && (await isExpired(signal));
+  if (renews) await requireRoomToRestart(connection, signal);
   await context.journal.around("init", machine.name, async () => {
     const isLocked = unlockKeys.length > 0 && (await openNodeKey(connection, { rootFolder, unlockKeys }, signal));
     if (renews) await restartOutsideSwarm(connection, signal);

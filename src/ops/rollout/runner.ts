@@ -25,6 +25,7 @@ import { bringBackOn } from "../drain/bring-back.ts";
 import { withDataOn } from "../drain/data-guard.ts";
 import { readWorkload } from "../drain/move-tasks.ts";
 import { withTasksStopped } from "../drain/stop-tasks.ts";
+import { guardFullDisks } from "./full-disks.ts";
 import {
   type Baseline,
   failedSince,
@@ -99,17 +100,19 @@ interface Policy {
    * a swarm without a manager, or tasks that start nowhere else: any of these may be what it repairs.
    */
   readonly repairs: boolean;
+  /** Whether people use it against a full disk: a restart frees deleted files that are still open, and a larger size may add space. */
+  readonly mayMakeRoom: boolean;
 }
 
-const scheduled: Policy = { waitsForWindow: true, repairs: false };
-const immediate: Policy = { waitsForWindow: false, repairs: false };
+const scheduled: Policy = { waitsForWindow: true, repairs: false, mayMakeRoom: false };
+const immediate: Policy = { waitsForWindow: false, repairs: false, mayMakeRoom: true };
 const policies: Readonly<Record<RolloutChange["kind"], Policy>> = {
   engine: scheduled,
   hosts: scheduled,
   apply: scheduled,
   restart: immediate,
   resize: immediate,
-  undo: { waitsForWindow: false, repairs: true },
+  undo: { waitsForWindow: false, repairs: true, mayMakeRoom: false },
 };
 
 /** The methods for a node that is in service, and whose services must not suffer. */
@@ -336,9 +339,10 @@ export class Runner {
       reading.hasNodes || next.some((view) => !view.node && method(view) !== "direct" && traffic?.reaches(view));
     const baseline = isJudged ? (earlier ?? (await readBaseline(context, reading, signal))) : undefined;
     const vacate = async (): Promise<void> => {
+      const views = next.filter((view) => stopping.has(method(view)));
+      await guardFullDisks(context, { views, mayMakeRoom: this.#policy.mayMakeRoom }, signal);
       if (baseline) await this.#vacate(serving, baseline, signal);
-      const of = machinesOf(next.filter((view) => stopping.has(method(view))));
-      await traffic?.takeOut({ of, reason: "restart", force: this.#options.force }, signal);
+      await traffic?.takeOut({ of: machinesOf(views), reason: "restart", force: this.#options.force }, signal);
     };
     let vacated: Promise<void> | undefined;
     await mapBounded(next, Math.max(maxAtOnce, serving.length), async (view) => {

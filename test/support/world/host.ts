@@ -374,6 +374,8 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
       return said(folder, title, {});
     case "read the engine's log":
       return { code: 0, stdout: host.damage ?? "", stderr: "" };
+    case "try a write to the engine's disk":
+      return said(folder, title, host.isDiskFull ? { full: "/var/lib/docker" } : {});
     case "see who has the swarm's ports":
       return said(folder, title, {});
     case "stop the engine":

@@ -8,7 +8,7 @@ import { type InspectContext, type Inspection, inspectingFirst, type Step, type 
 import { applicationFor, keysAround, tlsAddress } from "./configuration.ts";
 import { type EngineFit, isUnconfigured, keptFit, mtusOf, newFit, requireFreeBridges, usualMtu } from "./engine-fit.ts";
 import { type LastLog, lastLog, readLastLog } from "./engine-log.ts";
-import { requireRoomToRestart, requireSameStorage } from "./engine-storage.ts";
+import { requireSameStorage } from "./engine-storage.ts";
 import {
   type Application,
   applicationFailures,
@@ -18,6 +18,7 @@ import {
   validationScript,
 } from "./engine-unit.ts";
 import { gatewayFor } from "./gateway-bridge.ts";
+import { requireRoomToRestart } from "./restart-room.ts";
 import { tryProxy } from "./try-proxy.ts";
 
 /** Reads what {@link configureEngine} compares. */
@@ -144,7 +145,7 @@ async function bringUpAll(context: StepContext, application: Application, signal
   const restarts = application.restart && context.facts.engineActive;
   if (restarts) {
     context.beforeRestart?.();
-    await requireRoomToRestart(context, signal);
+    if (context.facts.freeDiskMiB <= 0) await requireRoomToRestart(context.connection, signal);
   }
   let effect: Effect = "unchanged";
   const work = async (): Promise<void> => {

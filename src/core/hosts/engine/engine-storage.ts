@@ -7,7 +7,7 @@ import { isAtLeast } from "../../plan/engine-versions.ts";
 import type { HostFacts } from "../inspect/facts.ts";
 import { mustRunScript } from "../steps/script.ts";
 import type { InspectContext } from "../steps/step.ts";
-import { findRoot, usualRoot } from "../swarm-state.ts";
+import { usualRoot } from "../swarm-state.ts";
 import type { DaemonKeys } from "./daemon-json.ts";
 
 /** The settings that decide where an engine looks for its swarm, volumes, containers and images. Empty: the engine chooses. */
@@ -106,29 +106,6 @@ export function storageChanges(current: DaemonKeys, desired: DaemonKeys, facts: 
 
 function changesText(keys: readonly (keyof Storage)[], now: Storage, next: Storage): string {
   return keys.map((key) => `${key} from ${now[key] || "unset"} to ${next[key] || "unset"}`).join(", and ");
-}
-
-/** Free space does not tell: root may still write to the blocks that are reserved for it. */
-const writeScript = `${findRoot}
-dd if=/dev/zero of="$root/beltkit-probe" bs=64k count=1 conv=fsync 2>&1 | grep -q 'No space' && say full "$root"
-rm -f "$root/beltkit-probe"`;
-
-/** Refuses to restart an engine on a full disk, where it keeps running but cannot start. @throws BeltError `disk.full` */
-export async function requireRoomToRestart(
-  { facts, connection, machine: { name } }: InspectContext,
-  signal: AbortSignal,
-): Promise<void> {
-  if (facts.freeDiskMiB > 0) return;
-  const script = { title: "try a write to the engine's disk", readOnly: true, text: writeScript };
-  const [root] = (await mustRunScript(connection, script, signal)).get("full") ?? [];
-  if (root === undefined) return;
-  throw new BeltError(
-    "disk.full",
-    `${name}: ${root} is full, so the engine was not restarted: it might not start again`,
-    {
-      hint: `Free some space, then run the same command again. What Docker uses: belt ssh ${name} --sudo -- docker system df`,
-    },
-  );
 }
 
 /** What a host's engine reports; `undefined` if that fails with one of these codes. */
