@@ -54,6 +54,7 @@ export async function probe({ machines, clients, clusterFile, dig, now, history 
     at: now(),
     answers,
     machines: Object.fromEntries(hosts.map(({ name, hostname }) => [name, { hostname, node: nodeOf(hostname) }])),
+    balancers: history.world.balancers,
     services: services && Object.fromEntries(services),
     missingRows,
     smallDisks: hosts

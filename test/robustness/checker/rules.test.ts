@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { knownAs } from "./known.ts";
+import { defects } from "./model.ts";
 import { rules, violationsAt } from "./rules.ts";
 
 /** A history without a fault. Each entry begins 100 s after the one before. */
@@ -101,6 +102,10 @@ const judge = (history) => history.entries.flatMap((_, index) => violationsAt(hi
 
 it("finds nothing in a sound history", () => {
   expect(judge(soundHistory())).toEqual([]);
+});
+
+it("misses a balancer that the cluster file has, and that was removed", () => {
+  expect(defects({ ...soundHistory().entries[0].after, balancers: 2 })).toEqual(["lb2 is out of service"]);
 });
 
 it("has a doctored history for each rule", () => {
