@@ -4,6 +4,7 @@ import { openServerRig } from "../../support/clouds/hetzner/server-rig.ts";
 import { openGivenHosts } from "../../support/given-hosts.ts";
 import { type LocalRoot, openLocalRoot } from "../../support/local.ts";
 import { outside } from "../../support/outside.ts";
+import { isBalancer } from "../checker/clients.ts";
 import type { World } from "../checker/history.ts";
 
 const { signal } = new AbortController();
@@ -37,9 +38,11 @@ export const providers = {
       execFileSync("mount", ["-o", "loop", `${disk}.img`, disk]);
       stack.defer(() => void execFileSync("umount", ["--lazy", disk]));
       await root.provider.power.start(machine, signal);
-      const way = world.features.includes("distance")
-        ? { address: servers.host, port: await servers.farPort({ host: publicAddress, port }) }
-        : { address: publicAddress, port };
+      // The relay carries only SSH, and a balancer must serve at the address that belt is given.
+      const way =
+        world.features.includes("distance") && !isBalancer(name)
+          ? { address: servers.host, port: await servers.farPort({ host: publicAddress, port }) }
+          : { address: publicAddress, port };
       hosts[name] = { ...way, user, privateAddress };
       given[name] = { user, port, disk, address: publicAddress, addresses: [way.address, privateAddress] };
     }
