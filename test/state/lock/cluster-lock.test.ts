@@ -309,13 +309,14 @@ describe("a strict lock", () => {
     cutOff(all.mg1);
     await all.clock.advance(35_000);
     let isAllowed = false;
-    void ann.assertHeld().then(() => {
+    const change = ann.assertHeld().then(() => {
       isAllowed = true;
     });
     await all.clock.advance(15_000);
     expect(isAllowed).toBe(false);
     all.mg1.next.clear();
     await all.clock.advance(120_000);
+    await change; // it also reads the lock in the folder, which virtual time does not wait for
     expect([isAllowed, ann.lost.aborted]).toEqual([true, false]);
   });
 
