@@ -139,12 +139,19 @@ it("a locked manager moves without its worker, although a run is killed and the 
   expect(await on("mg1", "docker volume ls -q")).toBe("");
 }, 900_000);
 
-it("all of three managers move", async () => {
+it("all of three managers move, but not before the leader has room on its disk", async () => {
   const names = ["mg1", "mg2", "mg3"];
   const { on, belt, succeeds, renumber, expectWhole } = await openSwarm(names);
   await renumber(names, "192.168.72.1");
   expect.soft((await belt("status")).text).toContain("belt recover");
-  await succeeds(...recover);
+  // The test write goes to this file, and removes it.
+  const fill = (name) => on(name, "ln -sf /dev/full /var/lib/docker/beltkit-probe");
+  await Promise.all(names.map(fill));
+  const refused = await belt(...recover);
+  expect(refused).toMatchObject({ code: 1, text: expect.stringContaining("Free some space") });
+  for (const name of names) await on(name, "systemctl is-active docker");
+  const warned = await succeeds(...recover);
+  for (const name of names) expect(refused.text + warned).toContain(`on ${name} is full`);
   await expectWhole();
   for (const name of ["mg1", "mg2"]) expect(await on(name, "docker volume ls -q")).toBe("");
 }, 900_000);

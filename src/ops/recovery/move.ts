@@ -32,6 +32,7 @@ import { noteRunning } from "../drain/bring-back.ts";
 import { holdServices } from "../drain/held-services.ts";
 import { markRebuilt } from "../membership/mark-rebuilt.ts";
 import { rememberUnlockKey, unlockAgain } from "../membership/unlock.ts";
+import { guardFullDisks } from "../rollout/full-disks.ts";
 import { upgradeSender } from "../rollout/packages.ts";
 import { readRaftPosition } from "./inspect.ts";
 import type { Move, MovingNode } from "./plan-move.ts";
@@ -125,11 +126,12 @@ async function moveLeader(
   let former = machine.given?.formerAddress ?? addresses.advertiseAddress;
   if (!isRenewing) {
     await requireRoomToRestart(connection, signal);
+    const others = followers.filter(({ isManager }) => isManager);
+    await guardFullDisks(context, { machines: others.map((one) => one.machine), onlyWarns: true }, signal);
     context.lock.leaveSwarm();
     // The other managers must neither elect a leader nor join before their turn.
-    await forAll(
-      followers.filter(({ isManager }) => isManager),
-      async (one) => stopForMove((await reach(context, one.machine, signal)).connection, {}, signal),
+    await forAll(others, async (one) =>
+      stopForMove((await reach(context, one.machine, signal)).connection, {}, signal),
     );
     await stopForMove(connection, { without: "docker-state.json" }, signal);
     await startEngine(context, machine, signal);

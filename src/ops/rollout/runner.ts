@@ -340,7 +340,8 @@ export class Runner {
     const baseline = isJudged ? (earlier ?? (await readBaseline(context, reading, signal))) : undefined;
     const vacate = async (): Promise<void> => {
       const views = next.filter((view) => stopping.has(method(view)));
-      await guardFullDisks(context, { views, mayMakeRoom: this.#policy.mayMakeRoom }, signal);
+      const machines = views.flatMap(({ machine, node }) => (node?.status === "down" ? [] : machine));
+      await guardFullDisks(context, { machines, onlyWarns: this.#policy.mayMakeRoom }, signal);
       if (baseline) await this.#vacate(serving, baseline, signal);
       await traffic?.takeOut({ of: machinesOf(views), reason: "restart", force: this.#options.force }, signal);
     };
