@@ -11,3 +11,13 @@ it.for([
   const findings = await rejectedHeaders(context, balancer, new AbortController().signal);
   expect(findings.map(({ severity }) => severity)).toEqual(severities);
 });
+
+it("names a port that cannot be reached beside one that rejects", async () => {
+  const context = { deps: { rejectsAtOnce: async (_, port) => port === 80 || undefined }, spec: {} };
+  const health = [80, 443].map((port) => ({ port, status: "healthy" }));
+  const balancer = { addresses: ["127.0.0.1"], targets: [{ state: "in", health }] };
+  expect(await rejectedHeaders(context, balancer, new AbortController().signal)).toMatchObject([
+    { severity: "problem", message: expect.stringContaining("port 80 ") },
+    { severity: "unknown", message: expect.stringContaining("port 443 of 127.0.0.1") },
+  ]);
+});

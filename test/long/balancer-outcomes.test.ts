@@ -97,6 +97,16 @@ it.for([true, false])("reports a rejected PROXY header that passes the checks, i
   await runFixOf("balancer.rejects-clients", "--yes");
 });
 
+it("says that a PROXY header is untested if the balancer's port cannot be reached", async () => {
+  const rule = (verb) => on("lb1", `iptables ${verb} INPUT ! -i lo -p tcp --dport 80 -j DROP`);
+  await describeWith("ports: [80], proxyProtocol: true");
+  await belt("up --yes --allow-outage");
+  await rule("-I");
+  const said = await belt("status --check").finally(() => rule("-D"));
+  await runFixOf("balancer.rejects-clients", "--yes");
+  expect(said).toContain(`PROXY header: no connection to port 80 of ${addresses.lb1}`);
+});
+
 it("announces the undoing of an edit by hand, and undoes it in the running HAProxy too", async () => {
   await on("lb1", "echo '  bind :81' >>/etc/haproxy/beltkit.cfg; systemctl reload haproxy");
   const listeners = () => on("lb1", "ss -Hltn sport = :81");

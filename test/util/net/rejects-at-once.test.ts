@@ -8,13 +8,13 @@ const ask = (port) => rejectsAtOnce("127.0.0.1", port, new AbortController().sig
 it.for([
   ["waits for the request", () => {}],
   ["greets its client", (socket) => socket.write("SSH-2.0-server\r\n")],
-])("a server that %s rejects nobody, nor does its closed port", async ([, serve]) => {
+])("a server that %s rejects nobody, and its closed port tells nothing", async ([, serve]) => {
   const server = createServer((socket) => serve(socket.on("error", () => {}))).listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address();
   const whileOpen = await ask(port);
   server.close();
-  expect([whileOpen, await ask(port)]).toEqual([false, false]);
+  expect([whileOpen, await ask(port)]).toEqual([false, undefined]);
 });
 
 it.for(["", "HTTP/1.1 400 Bad Request\r\n\r\n", "\x15\x03\x03"])("a server that ends with %j rejects", async (text) => {

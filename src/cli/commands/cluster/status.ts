@@ -144,6 +144,7 @@ const monitored =
 function failsCheck({ kind, name, code = "", service }: Condition): boolean {
   if (kind === "warning") return name === "nodes" || monitored.test(code);
   if (code === "dns.unknown") return false; // monitoring need not have the credentials of the DNS service
+  if (code === "balancer.header.unknown") return false; // nor a route to the balancer's ports
   return kind === "problem" || service === undefined;
 }
 
