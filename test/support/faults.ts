@@ -114,7 +114,7 @@ export function describeFaults(open: () => Promise<Scene>, cases: readonly Fault
     const found = doctor.faults.find((one) => one.rung === rung);
     expect(rungs(doctor.faults), JSON.stringify(doctor.faults)).toEqual(expected);
     expect([found.kind, doctor.code]).toEqual(isUnknown ? ["unknown", 0] : ["problem", 1]);
-    if (cause) expect(found.cause, found.what).toMatch(cause);
+    if (cause) expect(found.cause ?? "", found.what).toMatch(cause);
     else expect(found.what).toMatch(isUnknown ? /may just be slow/ : /; cause not found$/);
     if (!isUnknown)
       expect([found.byHand ?? false, found.fix.startsWith("By hand: ")], found.fix).toEqual([!!mend, !!mend]);
