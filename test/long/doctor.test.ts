@@ -73,6 +73,23 @@ it("finds nothing on a healthy swarm, also twice at once and beside an up, and l
   await expect.poll(leftovers, { timeout: 20_000 }).toBe("");
 });
 
+it.for([
+  [1, []],
+  [2, [/^problem: no container joins an overlay network on node1 .*network gone not found/]],
+])("blames an engine only if joining a network fails again: %i failures", async ([failures, expected]) => {
+  const client = `#!/bin/sh
+case $* in *--detach*) echo >>/run/joins; [ $(wc -l </run/joins) -gt ${failures} ] ||
+  set -- $(echo "$@" | sed "s/--network [^ ]*/--network gone/") ;; esac
+exec /usr/bin/docker "$@"`;
+  await on("node1", `echo '${client}' >/usr/local/bin/docker; chmod +x /usr/local/bin/docker`);
+  try {
+    await finds(...expected);
+    expect(await on("node1", "wc -l </run/joins")).toBe("2\n");
+  } finally {
+    await on("node1", "rm -f /usr/local/bin/docker /run/joins");
+  }
+});
+
 it("leaves nothing after Ctrl-C", async () => {
   const running = await withContainers();
   running.interrupt();

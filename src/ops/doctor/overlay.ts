@@ -199,11 +199,15 @@ said=$(${imageOfPrograms("$sleep")} | within 10 $docker import - "$name" 2>&1) |
 run() { timeout --foreground -s KILL $seconds $docker run --rm --pull never "$@" 2>&1; }
 # With --dns, the trial's names reach no other resolver.
 # The engine has a limit of its own for joining a network, which nothing lengthens: a slow host gets more tries.
+# Joining also has races, and a single error is no reason to advise a restart.
 attach() {
   for try in 1 2 3 4; do
     said=$(run --detach --name "$name" --network "$network" --dns 127.0.0.1 "$name" "$sleep" $((60 * slow))) && return 0
-    case $said in *'deadline exceeded'*) waits=yes ;; *) waits=; return 1 ;; esac
-    [ $try -lt $slow ] || return 1
+    case $said in
+      *'deadline exceeded'*) waits=yes; [ $try -lt $slow ] ;;
+      *'Error response'*) waits=; [ $try -eq 1 ] && sleep 1 ;;
+      *) waits=; false ;;
+    esac || return 1
     within 5 $docker rm -f "$name" >/dev/null 2>&1
   done
   return 1
