@@ -138,7 +138,8 @@ it("names a wrong clock, a full disk, one without inodes, and a runtime that sta
     );
     expect(await type(inodes)).toContain(`${volumes}/many`);
     expect(await type(space)).toContain(`${volumes}/big`);
-    expect(await type(runtime.replace(/^By hand: .* Engine log: /, ""))).toContain("runc");
+    // The engine names runc to its client, but not in its log.
+    expect(await type(runtime.replace(/^By hand: .* Engine log: /, ""))).toMatch(/node2 dockerd.*level=error/);
   } finally {
     await on("node1", `rm /usr/local/bin/date; umount ${volumes}`);
     await on("mg1", `umount ${volumes}`);
