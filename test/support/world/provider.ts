@@ -174,7 +174,7 @@ function create(folder: string, request: MachineRequest, { isUniform, lateInterf
   if (known) return { kind: "exists", machine: known.machine };
   const number = readWorld(folder).ledger.length + 1;
   const lateMs = lateInterfaces?.[name];
-  const address = freeAddress(readWorld(folder).machines);
+  const address = freeAddress(readWorld(folder), name);
   const machine = aMachine(
     name,
     { kind: "running" },
@@ -195,7 +195,8 @@ function create(folder: string, request: MachineRequest, { isUniform, lateInterf
       hostKey: request.hostKey.publicKey,
     },
   );
-  changeWorld(folder, ({ machines, ledger, nowMs }) => ({
+  changeWorld(folder, ({ machines, leases, ledger, nowMs }) => ({
+    leases: { ...leases, [name]: address },
     machines: {
       ...machines,
       [name]: {
@@ -213,9 +214,12 @@ function create(folder: string, request: MachineRequest, { isUniform, lateInterf
   return { kind: "accepted", machine };
 }
 
-/** The lowest address that no machine has: one comes back once its machine is gone, as it does with the clouds. */
-function freeAddress(machines: World["machines"]): string {
+/**
+ * The name's last address if it is free, else the lowest free one, which a removed machine may have had. Machines are created in
+ * any order, and the world cannot move a restored swarm to another address.
+ */
+function freeAddress({ machines, leases }: World, name: string): string {
   const taken = new Set(Object.values(machines).map(({ machine }) => machine.privateAddress));
   const all = Array.from({ length: 250 }, (_, index) => `10.9.0.${index + 1}`);
-  return all.find((address) => !taken.has(address)) ?? "";
+  return [leases?.[name], ...all].find((address) => address && !taken.has(address)) ?? "";
 }

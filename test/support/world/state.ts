@@ -103,6 +103,8 @@ export interface SwarmCopy {
 /** Everything outside of belt, as it stands on the disk: it outlives every belt that acts on it. */
 export interface World extends Simulation {
   readonly machines: Readonly<Record<string, WorldMachine>>;
+  /** The private address that each name was last given. */
+  readonly leases?: Readonly<Record<string, string>>;
   readonly shared: readonly string[];
   /** What hosts report of their networks, by machine name, also for those that are yet to be made: `link`, `route`, `client`, `dns`. */
   readonly networks?: Readonly<Record<string, Readonly<Record<string, string>>>>;
