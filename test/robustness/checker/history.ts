@@ -94,6 +94,8 @@ export interface Probe {
   readonly machines: Readonly<Record<string, { readonly hostname?: string; readonly node?: string }>>;
   /** How many balancers the cluster file has, whether they exist or not. */
   readonly balancers?: number;
+  /** The managers that the cluster file names, whether they exist or not. */
+  readonly managers?: readonly string[];
   /** The services that should have tasks, each with its environment and constraints. Absent if no manager answers. */
   readonly services?: Readonly<Record<string, readonly string[]>>;
   /** The acknowledged rows that the database lacks, each as the time of its acknowledgement. Absent if it does not answer. */

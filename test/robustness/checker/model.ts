@@ -99,6 +99,9 @@ export function disagreement({ code, complaints, probe }: Check, troubles: reado
   const isContent = code === 0 || (complaints.length > 0 && alarms.length === 0);
   const down = outages(probe);
   if (isContent && down.length > 0) return `status --check finds nothing, but ${down.join(", ")} does not answer`;
+  // Clients do not miss a manager that was removed with --no-file, but the file does.
+  const lacksManager = probe.managers?.some((name) => !probe.machines[name]);
+  if (lacksManager && alarms.every((about) => about === "nodes")) return undefined;
   if (!isContent && troubles.length === 0 && isWhole(probe))
     return `status --check exits with ${code} (${[...new Set(alarms)].join(", ")}), but the cluster is whole`;
   return undefined;

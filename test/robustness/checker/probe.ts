@@ -55,6 +55,7 @@ export async function probe({ machines, clients, clusterFile, dig, now, history 
     answers,
     machines: Object.fromEntries(hosts.map(({ name, hostname }) => [name, { hostname, node: nodeOf(hostname) }])),
     balancers: history.world.balancers,
+    managers: JSON.stringify(groups.managers).match(/\bmg\d\b/g) ?? [],
     services: services && Object.fromEntries(services),
     missingRows,
     smallDisks: hosts

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { knownAs } from "./known.ts";
-import { defects } from "./model.ts";
+import { defects, disagreement } from "./model.ts";
 import { rules, violationsAt } from "./rules.ts";
 
 /** A history without a fault. Each entry begins 100 s after the one before. */
@@ -106,6 +106,13 @@ it("finds nothing in a sound history", () => {
 
 it("misses a balancer that the cluster file has, and that was removed", () => {
   expect(defects({ ...soundHistory().entries[0].after, balancers: 2 })).toEqual(["lb2 is out of service"]);
+});
+
+it("lets the status miss a manager only while the cluster file names it", () => {
+  const { after } = soundHistory().entries[0];
+  const verdict = (managers) => disagreement({ code: 6, complaints: ["nodes"], probe: { ...after, managers } }, []);
+  expect(verdict(["mg1", "mg2"])).toBeUndefined();
+  expect(verdict(["mg1"])).toContain("the cluster is whole");
 });
 
 it("has a doctored history for each rule", () => {
