@@ -100,6 +100,27 @@ describe("a moved task that exits after a second", () => {
   });
 });
 
+it.for([
+  ["fails an upgrade if its successor crashes", "upgrade", ["node1"], "change.harmful"],
+  ["passes an upgrade if its successor runs", "upgrade", [], undefined],
+  ["does not fail the restart that repairs the node", "restart", ["node1"], undefined],
+])("a task that ran on while its node was down %s", async ([_, command, crashesOn, code]) => {
+  await using world = await open(undefined, {}, groupsOf("mg1", "node1"));
+  world.changeSwarm({ missed: [world.node("node1").id] });
+  await world.wait(30_000);
+  world.watch(() => {
+    if (!world.world().ledger.some((entry) => /^(install|restart) node1/.test(entry))) return;
+    world.watch(() => {});
+    world.changeSwarm({ missed: [] });
+    world.crash("api", crashesOn);
+  });
+  const error = await errorOf(
+    world.with((one) => one.machines[command](["node1"], { ...accepting, what: "engine" }, signal)),
+  );
+  expect(error?.code, error?.message).toBe(code);
+  expect(world.node("node1").status).toBe("ready");
+});
+
 it("watches a task for its update_config.monitor", async () => {
   await using world = await open();
   world.monitor(20);

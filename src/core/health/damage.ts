@@ -31,6 +31,8 @@ export interface Comparison {
 
 /** What a command has changed, from its intents in the journal. A subject is a machine, a resource's owner, or `service NAME`. */
 export class Changes {
+  /** The nodes' machines that a rollout gave new settings or packages. A restart or an undo is not such a change. */
+  readonly rolledOut = new Set<string>();
   readonly #operations = new Map<string, Set<Operation>>();
 
   add({ operation, on }: Pick<OpenIntent, "on" | "operation">): void {

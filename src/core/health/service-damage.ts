@@ -55,9 +55,10 @@ export class ServiceWatch {
     const isElecting = now.observed.nodes?.some(({ status }) => status === "unknown");
     return now.services.judged.flatMap((judged): readonly ServiceDamage[] => {
       const { id, name, goal } = judged.service;
-      const had = this.#ran.get(id) ?? 0;
+      const stranded = this.#stranded(judged, comparison);
+      const had = (this.#ran.get(id) ?? 0) + slotsIn(stranded);
       if (had === 0 || goal.isJob || goal.kind === "run") return [];
-      const old = before.services.tasks.get(id)?.filter(wasUp) ?? [];
+      const old = [...(before.services.tasks.get(id)?.filter(wasUp) ?? []), ...stranded];
       const running = now.services.tasks.get(id)?.filter(isUp) ?? [];
       const [oldIds, runningIds] = [idsOf(old), idsOf(running)];
       const lost = old.filter((task) => !runningIds.has(task.id));
@@ -89,6 +90,25 @@ export class ServiceWatch {
       const finding = problem("services.short", name, visibleLine(`${lackText([lack])}: ${reason}`), fix);
       return [{ finding, state: isFailing ? "failing" : "starting", excuse, lack }];
     });
+  }
+
+  /**
+   * The tasks that the swarm had written off with their node and could not replace. Under a frozen engine, they serve until a rollout
+   * restarts it. A step cannot judge them: in its picture, failures on nodes that were changed earlier look like the service's own.
+   */
+  #stranded(
+    { service: { id }, state, desired, isOverlooked }: Judged,
+    { before, changes, isStep }: Comparison,
+  ): readonly TaskDetails[] {
+    const earlier = this.#before.get(id);
+    const fitsNowhere = state === "unplaced" && !isOverlooked;
+    if (isStep || fitsNowhere || !earlier || earlier.state === "stuck" || earlier.running >= desired) return [];
+    const down = before.observed.machines.flatMap(({ name, machine, node }) =>
+      changes.rolledOut.has(name) && machine?.state.kind === "running" && node?.status === "down" ? node.id : [],
+    );
+    return (
+      before.services.tasks.get(id)?.filter((task) => task.state === "running" && down.includes(task.nodeId)) ?? []
+    );
   }
 
   /** Whether it has lacked tasks since an earlier change. */

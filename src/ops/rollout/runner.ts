@@ -344,6 +344,7 @@ export class Runner {
       await guardFullDisks(context, { machines, onlyWarns: this.#policy.mayMakeRoom }, signal);
       if (baseline) await this.#vacate(serving, baseline, signal);
       await traffic?.takeOut({ of: machinesOf(views), reason: "restart", force: this.#options.force }, signal);
+      if (this.#policy === scheduled) for (const { name } of serving) baseline?.verdict.changes.rolledOut.add(name);
     };
     let vacated: Promise<void> | undefined;
     await mapBounded(next, Math.max(maxAtOnce, serving.length), async (view) => {

@@ -98,7 +98,7 @@ class Round {
     if (state === "pending") {
       if (desired === "shutdown") this.#set(task, { state: "shutdown" });
     } else if (!this.#nodes.has(nodeId)) this.#set(task, { state: "orphaned" });
-    else if (this.#swarm.gone?.[nodeId] !== undefined) {
+    else if (this.#swarm.gone?.[nodeId] !== undefined || this.#swarm.missed?.includes(nodeId)) {
       if (!task.isLost && state !== "ready") this.#set(task, { isLost: true });
     } else if (desired === "shutdown") {
       if (state !== "running" || task.isLost || this.#timer.reached(sinceMs + stopMs))
