@@ -25,7 +25,8 @@ it("runs a service on 60 real machines, and scales down to 30 and back", { timeo
       return names.filter((_, index) => containers[index].length !== 1);
     };
     await expect.poll(without, { timeout: 180_000, interval: 2000 }).toEqual([]);
-    await belt("status", "--check");
+    // The machines share this host's cores, so they are slow when all are asked at once.
+    await belt("status", "--check", "--answer-timeout", "60s");
   };
   await belt("up", "--yes");
   const image = "localhost:1/box:1";
