@@ -1,6 +1,7 @@
 import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { ManagerApi, SwarmObject } from "../../swarm/engine.ts";
 import { requireKnownLabels } from "../../swarm/format.ts";
+import { staleAnswer } from "../../swarm/managers.ts";
 import {
   clearSwarmLock,
   lockIn,
@@ -128,8 +129,8 @@ export class ClusterLock implements Lock {
   #seenVersion: number | undefined;
   /** Another command's lease that was found to have expired. */
   #expired: SwarmHolder | undefined;
-  /** When the last successful renewal began. */
-  #renewed: { readonly nowMs: number; readonly elapsedMs: number } | undefined;
+  /** When the last successful renewal began, and the version of the cluster object that it replaced. */
+  #renewed: { readonly nowMs: number; readonly elapsedMs: number; readonly version: number } | undefined;
   /** When the last attempt to renew ended. */
   #triedMs = 0;
   /** Why the command went on without a lease. */
@@ -320,6 +321,9 @@ export class ClusterLock implements Lock {
     const write = async (manager: ManagerApi): Promise<void> => {
       const seen = await readSwarmLock(manager, signal);
       const isOwn = seen.holder?.owner === this.#own.owner;
+      // A state from before the last renewal says nothing about the lease. One that outlasts the lease may be a restored swarm's.
+      if (this.#renewed && seen.swarm.version <= this.#renewed.version && this.#ageMs() < swarmLockExpiryMs)
+        throw staleAnswer(manager.name);
       // If the own lease is gone, someone else may have held the lock in between.
       if (this.#renewed && !isOwn) throw this.#end(`the lock in the swarm was lost: ${whoHas(seen.holder)}`);
       const { swarm, holder } = await this.#requireFree(manager, seen, signal);
@@ -330,7 +334,7 @@ export class ClusterLock implements Lock {
       const fence = Math.max(this.#own.fence, (holder?.fence ?? 0) + (isOwn ? 0 : 1));
       const pause = isOwn ? holder?.pause : undefined;
       await writeSwarmLock(manager, swarm, { ...this.#own, beatMs: began.nowMs, fence, pause }, signal);
-      this.#renewed = began;
+      this.#renewed = { ...began, version: swarm.version };
     };
     await despiteConflicts(() => write(this.#writer)).catch((error: unknown) => {
       if (isBeltError(error, "guard.lock", "state.newer")) this.#loss.abort(error);

@@ -3,6 +3,7 @@ import { sharedRead } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
 import type { NodeId } from "../../util/names.ts";
 import type { EngineNodes, NodeUpdate, SwarmNode } from "../engine.ts";
+import { staleAnswer } from "../managers.ts";
 import type { EngineCalls } from "./calls.ts";
 import { labels, platform, resources, text, tlsInfo } from "./values.ts";
 
@@ -14,7 +15,11 @@ export function nodesOf(calls: EngineCalls, named: NameNode = (node) => node): E
   const at = (nodeId: NodeId) => `/nodes/${encodeURIComponent(nodeId)}`;
   return {
     // Several machines may ask at once, and the list grows with the machines.
-    list: sharedRead(async (signal) => (await calls.list("/nodes", nodeSchema, signal)).filter(hasCome).map(named)),
+    list: sharedRead(async (signal) => {
+      const nodes = await calls.list("/nodes", nodeSchema, signal);
+      if (!nodes.some(({ manager }) => manager?.leader)) throw staleAnswer(calls.name);
+      return nodes.filter(hasCome).map(named);
+    }),
     get: (nodeId, signal) =>
       calls
         .get(at(nodeId), nodeSchema, signal)

@@ -1,5 +1,5 @@
 import path from "node:path";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { swarmHolder } from "../../../src/core/run/lock-state.ts";
 import { folderStore } from "../../../src/state/folder-store.ts";
 import { type ClusterLock, takeClusterLock } from "../../../src/state/lock/cluster-lock.ts";
@@ -152,6 +152,25 @@ describe("the lock in the swarm", () => {
     await ann[Symbol.asyncDispose]();
     expect(label(all.swarm)).toBeUndefined();
   });
+
+  it.for([false, true])(
+    "outlasts answers from a past state, but only while it is valid (strict: %s)",
+    async (isStrict) => {
+      await using all = await setting();
+      const past = await all.mg1.swarm.inspect(signal);
+      await using ann = await all.take("ann", "belt up", isStrict);
+      await ann.meet(all.mg1, signal);
+      await ann.assertHeld();
+      const inspect = vi.spyOn(all.mg1.swarm, "inspect").mockResolvedValueOnce(past);
+      await all.clock.advance(5 * 60_000);
+      await ann.assertHeld();
+      await using bob = await all.take("bob");
+      await expect(bob.meet(all.mg2, signal)).rejects.toMatchObject({ code: "guard.lock" });
+      inspect.mockResolvedValue(past);
+      await all.clock.advance(2 * 60_000);
+      await expect(ann.assertHeld()).rejects.toMatchObject({ code: "guard.lock" });
+    },
+  );
 
   it.for([
     ["has it", false, /`belt up` run by bob on .* holds it now/],

@@ -238,8 +238,16 @@ describe("the calls that change a swarm", () => {
   it("list no node that no engine has become yet, unless that is over", async () => {
     const never = { ...rawNode, Description: {}, ManagerStatus: null };
     const body = ["unknown", "down"].map((State) => ({ ...never, ID: `n-${State}`, Status: { State } }));
-    daemon.handler = () => ({ body });
-    expect((await engine.nodes.list(signal)).map(({ id }) => id)).toEqual(["n-down"]);
+    daemon.handler = () => ({ body: [rawNode, ...body] });
+    expect((await engine.nodes.list(signal)).map(({ id }) => id)).toEqual([rawNode.ID, "n-down"]);
+  });
+
+  it("take no list of nodes from a restarted leader that replays its log", async () => {
+    const { Leader: _, ...ManagerStatus } = rawNode.ManagerStatus;
+    for (const body of [[], [{ ...rawNode, ManagerStatus }]]) {
+      daemon.handler = () => ({ body });
+      await expect(engine.nodes.list(signal)).rejects.toMatchObject({ code: "swarm.no-leader", retryable: true });
+    }
   });
 
   it("rotate both tokens without touching the rest of the swarm's spec", async () => {
