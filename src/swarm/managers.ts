@@ -43,12 +43,9 @@ export function noManager(why: string, except = ""): BeltError {
   });
 }
 
-/**
- * An answer that does not come from a leader. Until the next election, followers pass reads on to a leader that has restarted. It
- * answers them while it replays its log, from any past state, and names no leader among the nodes.
- */
-export function staleAnswer(name: string): BeltError {
-  return new BeltError("swarm.no-leader", `${name} answers without a leader, so its view of the swarm may be old`, {
+/** An answer that may come from a past state of the swarm, and what shows that. */
+export function staleAnswer(name: string, sign = "names no leader"): BeltError {
+  return new BeltError("swarm.no-leader", `${name} ${sign}, so its view of the swarm may be old`, {
     hint: "Try again in a moment. If it persists: belt status",
     retryable: true,
   });

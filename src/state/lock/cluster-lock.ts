@@ -323,7 +323,7 @@ export class ClusterLock implements Lock {
       const isOwn = seen.holder?.owner === this.#own.owner;
       // A state from before the last renewal says nothing about the lease. One that outlasts the lease may be a restored swarm's.
       if (this.#renewed && seen.swarm.version <= this.#renewed.version && this.#ageMs() < swarmLockExpiryMs)
-        throw staleAnswer(manager.name);
+        throw staleAnswer(manager.name, "lacks the last renewal of the lock");
       // If the own lease is gone, someone else may have held the lock in between.
       if (this.#renewed && !isOwn) throw this.#end(`the lock in the swarm was lost: ${whoHas(seen.holder)}`);
       const { swarm, holder } = await this.#requireFree(manager, seen, signal);

@@ -7,6 +7,7 @@ import { guardChange } from "../../util/read-only.ts";
 import { parseExactly } from "../../util/text/json.ts";
 import type { Dial } from "./dial.ts";
 import { BodyTooLarge, type HttpCall, HttpClient, type HttpReply, type StreamCall, type StreamReply } from "./http.ts";
+import { LeaderCheck } from "./leader-check.ts";
 import { Misunderstood, readObject } from "./read-answer.ts";
 import { readList } from "./read-list.ts";
 import { refusal } from "./refusal.ts";
@@ -38,6 +39,7 @@ const longestMessage = 2000;
  * that the dial throws.
  */
 export class EngineCalls implements AsyncDisposable {
+  readonly leader: LeaderCheck;
   readonly #options: EngineOptions;
   readonly #http: HttpClient;
   readonly #negotiating = new Semaphore(1);
@@ -48,6 +50,7 @@ export class EngineCalls implements AsyncDisposable {
   constructor(options: EngineOptions) {
     this.#options = options;
     this.#http = new HttpClient(options.dial, this.parallel);
+    this.leader = new LeaderCheck(options.name, options.clock, this.list.bind(this));
   }
 
   /** The machine's name, for messages. */
@@ -172,6 +175,11 @@ export class EngineCalls implements AsyncDisposable {
 
   async #call(call: HttpCall, signal: AbortSignal): Promise<string> {
     this.#guard(call);
+    if (call.method !== "GET") return await this.#exchange(call, signal);
+    return await this.leader.confirm(call.path, () => this.#exchange(call, signal), signal);
+  }
+
+  async #exchange(call: HttpCall, signal: AbortSignal): Promise<string> {
     const isFirst = this.#apiVersion === undefined && call.method === "GET";
     const reply =
       (isFirst && (await this.#sendWithoutVersion(call, signal))) || (await this.#sendWithVersion(call, signal));

@@ -3,7 +3,6 @@ import { sharedRead } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
 import type { NodeId } from "../../util/names.ts";
 import type { EngineNodes, NodeUpdate, SwarmNode } from "../engine.ts";
-import { staleAnswer } from "../managers.ts";
 import type { EngineCalls } from "./calls.ts";
 import { labels, platform, resources, text, tlsInfo } from "./values.ts";
 
@@ -17,7 +16,7 @@ export function nodesOf(calls: EngineCalls, named: NameNode = (node) => node): E
     // Several machines may ask at once, and the list grows with the machines.
     list: sharedRead(async (signal) => {
       const nodes = await calls.list("/nodes", nodeSchema, signal);
-      if (!nodes.some(({ manager }) => manager?.leader)) throw staleAnswer(calls.name);
+      calls.leader.see(nodes);
       return nodes.filter(hasCome).map(named);
     }),
     get: (nodeId, signal) =>

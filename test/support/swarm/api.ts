@@ -77,7 +77,10 @@ export function read(state: Simulation, call: Call): unknown {
       if (key !== "unlockkey") return swarmBody(id, swarm);
       return { UnlockKey: Object(swarm.spec?.["EncryptionConfig"]).AutoLockManagers ? unlockKeyOf(swarm) : "" };
     case "nodes":
-      return key ? nodeBody(nodeIn(swarm, key), call, swarm) : swarm.nodes.map((node) => nodeBody(node, call, swarm));
+      if (key) return nodeBody(nodeIn(swarm, key), call, swarm);
+      return swarm.nodes
+        .filter(({ role, manager }) => beginsWith(manager ? "manager" : role, filters["role"]))
+        .map((node) => nodeBody(node, call, swarm));
     case "services":
       if (key) return serviceBody(key, serviceIn(swarm, key));
       return servicesBody(swarm).filter(({ Spec }) => matches(Spec));

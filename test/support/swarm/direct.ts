@@ -1,12 +1,14 @@
 import type { z } from "zod";
 import type { EngineCalls } from "../../../src/swarm/api/calls.ts";
 import { infoSchema, versionSchema } from "../../../src/swarm/api/info.ts";
+import { LeaderCheck } from "../../../src/swarm/api/leader-check.ts";
 import { nodesOf } from "../../../src/swarm/api/nodes.ts";
 import { refusal } from "../../../src/swarm/api/refusal.ts";
 import { servicesOf } from "../../../src/swarm/api/services.ts";
 import { swarmOf } from "../../../src/swarm/api/swarm.ts";
 import { tasksOf } from "../../../src/swarm/api/tasks.ts";
 import type { Engine, JoinRequest, LocalSwarm, RawObject, SwarmNode } from "../../../src/swarm/engine.ts";
+import { systemClock } from "../../../src/util/async/clock.ts";
 import { advance } from "./advance.ts";
 import { entered, mustBeLed, Refused, read, readyNode, write } from "./api.ts";
 import { type Behavior, type Host, outside, type Simulation, type Swarm, withHost, withSwarm } from "./state.ts";
@@ -116,11 +118,13 @@ export class SimulatedEngine implements Engine {
     this.#network = network;
     network.simulation = withHost(network.simulation, name, newHost);
     const get = async (path: string, schema: z.ZodType) => schema.parse(this.#send("GET", path));
+    const list = async (path, schema) => (this.#send("GET", path) as unknown[]).map((item) => schema.parse(item));
     const calls = {
       name,
+      leader: new LeaderCheck(name, systemClock, list),
       get,
       getExactly: get,
-      list: async (path, schema) => (this.#send("GET", path) as unknown[]).map((item) => schema.parse(item)),
+      list,
       pingHeader: async () => `${this.local.state}/${this.local.isManager ? "manager" : "worker"}`,
       post: async (path, body) => void this.#send("POST", path, body),
       create: async (path, body, schema) => schema.parse(this.#send("POST", path, body)),
