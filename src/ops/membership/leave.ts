@@ -245,15 +245,10 @@ export async function demote(context: EngineContext, at: NodeAtHand, signal: Abo
  */
 async function untilWorker(context: EngineContext, view: PresentView, signal: AbortSignal): Promise<Engine> {
   const { engine } = await reach(context, view.machine, signal);
-  await until(
-    context,
-    `${view.name} was demoted, but its engine still reports that it is a manager`,
-    signal,
-    async (inner) => {
-      const { swarm } = await engine.info(inner);
-      return !swarm.isManager;
-    },
-  );
+  await until(context, `the engine of ${view.name} has not confirmed that it is a worker`, signal, async (inner) => {
+    const { swarm } = await engine.info(inner);
+    return !swarm.isManager;
+  });
   return engine;
 }
 
