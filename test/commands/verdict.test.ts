@@ -101,10 +101,11 @@ describe("a moved task that exits after a second", () => {
 });
 
 it.for([
-  ["fails an upgrade if its successor crashes", "upgrade", ["node1"], "change.harmful"],
-  ["passes an upgrade if its successor runs", "upgrade", [], undefined],
-  ["does not fail the restart that repairs the node", "restart", ["node1"], undefined],
-])("a task that ran on while its node was down %s", async ([_, command, crashesOn, code]) => {
+  ["fails an upgrade if its successor crashes", "upgrade", ["node1"], "change.harmful", false],
+  ["passes an upgrade if its successor runs", "upgrade", [], undefined, false],
+  ["is named as lost after the restart that repairs the node", "restart", ["node1"], undefined, true],
+  ["is not named after a restart if its successor runs", "restart", [], undefined, false],
+])("a task that ran on while its node was down %s", async ([_, command, crashesOn, code, isNamed]) => {
   await using world = await open(undefined, {}, groupsOf("mg1", "node1"));
   world.changeSwarm({ missed: [world.node("node1").id] });
   await world.wait(30_000);
@@ -119,6 +120,8 @@ it.for([
   );
   expect(error?.code, error?.message).toBe(code);
   expect(world.node("node1").status).toBe("ready");
+  expect(/api may have served on node1 until this command/.test(world.notes()), world.notes()).toBe(isNamed);
+  expect(world.notes()).not.toContain("already lacked");
 });
 
 it("watches a task for its update_config.monitor", async () => {

@@ -29,6 +29,18 @@ export function crashingIn({ observed, services }: Picture): ReadonlySet<string>
   return new Set(services.judged.filter(isCrashing).map(({ service }) => service.id));
 }
 
+/** A service's tasks that were last seen running on down nodes whose machines run, by machine. They may well still serve. */
+export function writtenOff({ observed, services }: Picture, id: string): ReadonlyMap<string, readonly TaskDetails[]> {
+  const running = services.tasks.get(id)?.filter(({ state }) => state === "running") ?? [];
+  return new Map(
+    observed.machines.flatMap(({ name, machine, node }) => {
+      const isSilent = machine?.state.kind === "running" && node?.status === "down";
+      const tasks = isSilent ? running.filter(({ nodeId }) => nodeId === node.id) : [];
+      return tasks.length > 0 ? [[name, tasks]] : [];
+    }),
+  );
+}
+
 /** Compares the services of one picture after another with those before a change. */
 export class ServiceWatch {
   readonly #ran: ReadonlyMap<string, number>;
@@ -103,12 +115,7 @@ export class ServiceWatch {
     const earlier = this.#before.get(id);
     const fitsNowhere = state === "unplaced" && !isOverlooked;
     if (isStep || fitsNowhere || !earlier || earlier.state === "stuck" || earlier.running >= desired) return [];
-    const down = before.observed.machines.flatMap(({ name, machine, node }) =>
-      changes.rolledOut.has(name) && machine?.state.kind === "running" && node?.status === "down" ? node.id : [],
-    );
-    return (
-      before.services.tasks.get(id)?.filter((task) => task.state === "running" && down.includes(task.nodeId)) ?? []
-    );
+    return [...writtenOff(before, id)].flatMap(([machine, tasks]) => (changes.rolledOut.has(machine) ? tasks : []));
   }
 
   /** Whether it has lacked tasks since an earlier change. */

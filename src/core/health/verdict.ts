@@ -1,5 +1,5 @@
 import { steadyMs } from "../../swarm/tasks/crash-loop.ts";
-import { isShort } from "../../swarm/tasks/judge.ts";
+import { isShort, type Judged } from "../../swarm/tasks/judge.ts";
 import { serviceNames } from "../../swarm/tasks/service-names.ts";
 import { Mutex } from "../../util/async/concurrency.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
@@ -11,6 +11,7 @@ import { evictedFromData } from "./data.ts";
 import type { Picture, PictureContext } from "./picture.ts";
 import { PictureSource } from "./picture-source.ts";
 import { awaitRecovery, graceMs, type Judgement, type Recovery } from "./recovery.ts";
+import { writtenOff } from "./service-damage.ts";
 import { restoreNodes, roleFix } from "./take-back.ts";
 import type { TrafficWatch } from "./traffic-damage.ts";
 
@@ -133,12 +134,31 @@ export class ChangeVerdict {
       this.#note(`test port ${port} of the balancer yourself: belt has no earlier result to compare it with`);
     const unseen = before.services.error ?? before.observed.swarmError;
     if (unseen) this.#note(`the services were not checked: ${unseen}`);
+    await this.#mentionOldLacks(before, now, signal);
+  }
+
+  /** Names the services that lacked tasks before and still do. Under a frozen engine, such tasks may have served until now. */
+  async #mentionOldLacks(before: Picture, last: Picture, signal: AbortSignal): Promise<void> {
     const wereShort = new Set(before.services.judged.filter(isShort).map(({ service }) => service.id));
-    const still = now.services.judged.flatMap((one) =>
-      isShort(one) && wereShort.has(one.service.id) && !this.#mentioned.has(one.service.name) ? one.service : [],
+    const stillIn = ({ services }: Picture): readonly Judged[] =>
+      services.judged.filter(
+        (one) => isShort(one) && wereShort.has(one.service.id) && !this.#mentioned.has(one.service.name),
+      );
+    const endedOn = ({ service }: Judged): string =>
+      compressNames([...writtenOff(before, service.id).keys()].filter((name) => this.changes.hasDisturbed(name)));
+    const returning = stillIn(last).filter(
+      (one) => endedOn(one) !== "" && (one.state !== "unplaced" || one.isOverlooked),
     );
-    if (still.length > 0)
-      this.#note(`${serviceNames(still)} already lacked tasks before this command; to see why: belt status`);
+    const ran = new Map(returning.map(({ service, desired }) => [service.id, desired]));
+    const now = ran.size > 0 ? (await this.recovery({ before, stage: "end", ran, ms: graceMs }, signal)).now : last;
+    for (const [machines, some] of Map.groupBy(stillIn(now), endedOn)) {
+      const names = serviceNames(some.map(({ service }) => service));
+      const found =
+        machines === ""
+          ? "already lacked tasks before this command"
+          : `may have served on ${machines} until this command, unseen by the swarm, and tasks are missing now`;
+      this.#note(`${names} ${found}; to see why: belt status`);
+    }
   }
 
   /** Names what is broken after an interrupted command, whose first picture is lost. Without that, there is no evidence for blame. */
