@@ -53,7 +53,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
     "test/promises/stored/{cloud-files,plans}.test.ts",
   ],
   recovery: [
-    "test/long/{autolock,cut-off,engine-state,expired,full-manager,paused-manager,recover,unlock-key}.test.ts",
+    "test/long/{autolock,cut-off,engine-state,expired,full-manager,paused-manager,recover,restarted-leader,unlock-key}.test.ts",
   ],
   rollout: [
     "test/long/{canary,engine-sources,faulty-engines,old-engine,rolls,undo,upgrade,upgrade-hosts,verdict}.test.ts",
