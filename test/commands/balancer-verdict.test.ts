@@ -238,6 +238,15 @@ describe("the balancer's own machines", () => {
     },
   );
 
+  it("hold a restart up only once for a target that was away, while none of them can be asked", async () => {
+    await using world = await openProxies();
+    world.change(() => ({ tasks: [{ on: "node1", service: "web" }] }));
+    world.powerOff("lb1");
+    world.powerOff("lb2");
+    expect(await world.restart("node1")).toBeUndefined();
+    expect(world.notes().match(/\(8 s of .* needs time to check node1/g)).toHaveLength(1);
+  });
+
   it("are announced, and then removed, if no other one works", async () => {
     await using world = await openProxies();
     expect(await world.restart("lb1", "lb2")).toBeUndefined();

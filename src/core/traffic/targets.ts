@@ -21,6 +21,8 @@ export type Placed = Pick<SwarmWork, "services" | "tasks">;
 interface Coming {
   readonly view: PresentView;
   readonly ports: readonly number[];
+  /** Whether it was never away, and only the balancer did not list it. */
+  readonly hasStayed?: boolean;
 }
 
 /** What is asked of a balancer, and waited for there. */
@@ -112,13 +114,15 @@ export class Targets {
     const late = () => coming.filter((one) => lacking(one).length > 0);
     const names = (some: readonly Coming[]) => compressNames(some.map(({ view }) => view.name));
     const isBlind = this.#last.every(({ health }) => health.every(({ status }) => status === "unknown"));
+    // A balancer that cannot be asked lists nobody, and has nothing new to find on machines that stayed.
+    const unchecked = coming.filter(({ hasStayed }) => this.#last.length > 0 || !hasStayed);
     if (late().length > 0) {
       const what = () => `the balancer does not see ${names(late())} as healthy`;
       const [startMs, ms] = [deps.clock.elapsed(), Math.max(...coming.map(({ view }) => msFor(view.name)))];
       const isOverdue = ({ view }: Coming): boolean => deps.clock.elapsed() - startMs >= msFor(view.name);
       await this.#until({ ms, what }, () => late().every(isOverdue), signal);
-    } else if (isBlind && placed.services.length > 0) {
-      const wait = { ms: checksMs, what: `the balancer needs time to check ${names(coming)}` };
+    } else if (isBlind && unchecked.length > 0 && placed.services.length > 0) {
+      const wait = { ms: checksMs, what: `the balancer needs time to check ${names(unchecked)}` };
       await withProgress(deps, wait, signal, () => deps.clock.sleep(checksMs, signal));
     }
     return new Map(late().map((one) => [one.view.name, this.#unhealthy(one.view, lacking(one), msFor(one.view.name))]));

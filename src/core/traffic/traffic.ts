@@ -470,10 +470,11 @@ export class Traffic {
     if (doubtful.length > 0) await targets?.add(doubtful.map(machineOf), signal);
     if (context.spec.balancer || context.spec.dns) await followMachines(context, standing, signal);
     const returned = views.filter((view) => this.#awaitsHook(view));
+    const wasAway = (view: PresentView): boolean => returned.includes(view) || released.has(view.machine.id);
     const coming = own
       .filter(({ machine }) => standing.service.get(machine.id) === "in")
-      .filter((view) => lacking.includes(view) || returned.includes(view) || released.has(view.machine.id))
-      .map((view) => ({ view, ports: released.get(view.machine.id)?.ports ?? [] }));
+      .filter((view) => lacking.includes(view) || wasAway(view))
+      .map((view) => ({ view, ports: released.get(view.machine.id)?.ports ?? [], hasStayed: !wasAway(view) }));
     const errors = new Map<string, BeltError>();
     if (targets && coming.length > 0) {
       const msFor = (name: string): number => (required.includes(name) ? healthyMs : checksMs);
