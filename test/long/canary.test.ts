@@ -98,6 +98,9 @@ it("a restart runs the probe on the machine, and leaves nothing of it", async ()
   // A duration would be cut to whole seconds, which may be before the event.
   const ended =
     "docker events --since 10m --until $(date +%s.%N) --filter event=die --format '{{json .Actor.Attributes}}'";
-  expect(JSON.parse(await machine.script(ended))).toMatchObject({ name: "beltkit-probe", exitCode: "0" });
+  expect(JSON.parse(await machine.script(ended))).toMatchObject({
+    name: expect.stringMatching(/^beltkit-probe/),
+    exitCode: "0",
+  });
   expect((await machine.script("docker ps -aq; docker images -aq")).trim()).toBe("");
 });

@@ -57,6 +57,6 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   ],
   rollout: [
     "test/long/{canary,engine-sources,faulty-engines,old-engine,rolls,undo,upgrade,upgrade-hosts,verdict}.test.ts",
-    "test/long/unattended.test.ts",
+    "test/long/{test-container,unattended}.test.ts",
   ],
 };

@@ -1,4 +1,5 @@
 import type { Connection } from "../../ssh/connection.ts";
+import { noRegistry } from "../../swarm/image-reference.ts";
 import { BeltError } from "../../util/errors.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { imageOfPrograms } from "./shell-image.ts";
@@ -32,13 +33,23 @@ export function isRuntimeStuck(why: string): boolean {
   return why.includes(late) || /containerd\.sock|ttrpc|grpc|deadline exceeded/.test(why);
 }
 
-/** The names are fixed, so that a probe also removes what one before it left when its machine lost power. */
+/** Under this name, a prune leaves the image alone. */
+const image = `${noRegistry}beltkit-probe`;
+
+/**
+ * Two watchers and a command may probe one machine at once, so the names end in the script's process id. What has no process any more
+ * was left by a probe that was killed or lost power. Its image goes last, and so leads to its container.
+ */
 const probeScript = (seconds: number): string => `
 command -v docker >/dev/null || { say client none; return 0; }
 engine() { timeout ${seconds} docker -H unix:///var/run/docker.sock "$@"; }
-clean() { engine rm -f beltkit-probe; [ $? != 124 ] || return 124; engine rmi -f beltkit-probe; } >/dev/null 2>&1
-clean; [ $? != 124 ] || exit 124
-trap clean EXIT
+clean() { engine rm -f "beltkit-probe-$1"; [ $? != 124 ] || return 124; engine rmi "${image}:$1"; } >/dev/null 2>&1
+others=$(engine images --format '{{.Tag}}' ${image} 2>/dev/null); [ $? != 124 ] || exit 124
+for pid in $others; do
+  [ "$pid" != $$ ] && [ -d "/proc/$pid" ] && continue
+  clean "$pid"; [ $? != 124 ] || exit 124
+done
+trap 'clean $$' EXIT
 trap 'exit 1' HUP PIPE TERM
-${imageOfPrograms("/bin/sh")} | engine import - beltkit-probe >/dev/null || exit
-engine run --name beltkit-probe --sig-proxy=false --pull never --network none beltkit-probe /bin/sh -c 'echo ran' >/dev/null`;
+${imageOfPrograms("/bin/sh")} | engine import - ${image}:$$ >/dev/null || exit
+engine run --name beltkit-probe-$$ --sig-proxy=false --pull never --network none ${image}:$$ /bin/sh -c 'echo ran' >/dev/null`;

@@ -24,7 +24,7 @@ interface Trial {
 export class UnfitNodes {
   #trials = new Map<string, Trial>();
 
-  /** By their keys. One failure is not enough: another command may have been trying the node. */
+  /** By their keys. One failure is not enough: its engine may have been restarting. */
   get conditions(): readonly (readonly [string, string])[] {
     return [...this.#trials.values()].flatMap(({ name, failures: [why, again] }) =>
       again ? [[`unfit ${name}`, `${name} is ready, but ${why}. Next: belt doctor`] as const] : [],
