@@ -49,9 +49,9 @@ export function outages(probe: Probe): readonly string[] {
 
 /** What keeps the cluster from being whole: every machine in service, and every client served. */
 export function defects(probe: Probe): readonly string[] {
-  const { answers, machines, balancers = 0 } = probe;
+  const { answers, machines, balancers = 0, managers: [manager = "mg1"] = [] } = probe;
   const names = [
-    ...new Set(["mg1", "node1", "node2", ...["lb1", "lb2"].slice(0, balancers), ...Object.keys(machines)]),
+    ...new Set([manager, "node1", "node2", ...["lb1", "lb2"].slice(0, balancers), ...Object.keys(machines)]),
   ];
   const isFit = (name: string) => {
     const { node = "", hostname } = machines[name] ?? {};

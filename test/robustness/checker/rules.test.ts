@@ -108,6 +108,14 @@ it("misses a balancer that the cluster file has, and that was removed", () => {
   expect(defects({ ...soundHistory().entries[0].after, balancers: 2 })).toEqual(["lb2 is out of service"]);
 });
 
+it("misses mg1 only while the cluster file names it", () => {
+  const { after } = soundHistory().entries[0];
+  const { mg1: mg2, ...others } = after.machines;
+  const scaledIn = { ...after, machines: { mg2, ...others } };
+  expect(defects({ ...scaledIn, managers: ["mg2"] })).toEqual([]);
+  expect(defects({ ...scaledIn, managers: ["mg1", "mg2"] })).toEqual(["mg1 is out of service"]);
+});
+
 it("lets the status miss a manager only while the cluster file names it", () => {
   const { after } = soundHistory().entries[0];
   const verdict = (managers) => disagreement({ code: 6, complaints: ["nodes"], probe: { ...after, managers } }, []);
