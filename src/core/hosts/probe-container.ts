@@ -19,7 +19,7 @@ export async function probeContainer(connection: Connection, signal: AbortSignal
   if (code === 0) return field(fields, "client") !== "none";
   const why =
     code === 124 ? late : (output.split("\n").find((line) => /error|cannot/i.test(line)) ?? (output || `code ${code}`));
-  const message = `no container runs on ${connection.name}: ${visibleLine(why.replace(/^docker: /, ""))}`;
+  const message = `no container runs on ${connection.name}: ${visibleLine(why.replace(/^docker: |\.$/g, ""))}`;
   throw new BeltError("engine.unfit", message, {
     hint: `See the engine's log: belt ssh ${connection.name} --sudo -- journalctl -u docker`,
   });
