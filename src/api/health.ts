@@ -97,10 +97,11 @@ async function ofWatcher(
   const manager = machinesIn(observed).get(observed.by ?? "");
   if (!context.spec.watch || !manager) return [];
   const installed = context.spec.watch.machines ?? [];
-  const [{ livingWatchers, readRecord }, { swarmHolder }, { stalledWatchers }] = await Promise.all([
+  const [{ livingWatchers, readRecord }, { swarmHolder }, { stalledWatchers }, { installAdvice }] = await Promise.all([
     import("../core/shared/record.ts"),
     import("../core/run/lock-state.ts"),
     import("../core/shared/older-watchers.ts"),
+    import("../core/shared/revision.ts"),
   ]);
   const ask = async (inner: AbortSignal): Promise<readonly Finding[]> => {
     const { engine } = await reach(context, manager, inner);
@@ -122,7 +123,7 @@ async function ofWatcher(
     if (holder?.command === "belt watch" && !holder.expired) return [];
     if (silent.length > 0) {
       const what = `no watcher on ${compressNames(silent)} has been heard from for three minutes`;
-      const fix = belt("watch install", compressNames(silent));
+      const fix = await installAdvice(context, engine, silent, inner);
       return [warning("watcher.silent", "watcher", living.length > 0 ? what : `${what}, so nothing is healed`, fix)];
     }
     const message = "no watcher has been heard from for three minutes, so nothing is healed";

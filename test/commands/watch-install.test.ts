@@ -172,6 +172,22 @@ describe("installed watchers", () => {
     expect(await shop.health()).toEqual([]);
   });
 
+  it.for(["silent", "stalled"])("that are %s get a fix that first applies an edited file", async (fault) => {
+    await using shop = await openShop();
+    const edit = async (from, to) => writeFile(shop.file, (await readFile(shop.file, "utf8")).replace(from, to));
+    await edit("watch:\n", "watch:\n  prune: 80%\n");
+    await shop.with((cluster) => cluster.up(accepting, signal));
+    await shop.install("mg1");
+    await shop.stop("mg1");
+    if (fault === "silent") await shop.minutes(4);
+    else changeWorld(path.dirname(shop.cwd), heartbeatsOf("0.2.0"));
+    await edit("80%", "85%");
+    expect(await shop.health()).toMatchObject([{ code: `watcher.${fault}`, fix: "belt up && belt watch install mg1" }]);
+    await shop.with((cluster) => cluster.up(accepting, signal));
+    await shop.install("mg1");
+    expect(await shop.health()).toEqual([]);
+  });
+
   it("are reinstalled under the watcher's lock, for which deploys wait, and copied without it", async () => {
     await using shop = await openShop();
     await shop.install("mg1");

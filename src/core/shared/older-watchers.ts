@@ -8,7 +8,7 @@ import { belt, type Finding, warning } from "../../util/finding.ts";
 import { installedAs } from "../hosts/watcher-files.ts";
 import { readSpecText } from "../load-spec.ts";
 import { abilityOf, livingWatchers, readRecord, type SharedRecord } from "./record.ts";
-import { readRevision, type Sharing } from "./revision.ts";
+import { installAdvice, readRevision, type Sharing } from "./revision.ts";
 
 /** The keys that the cluster file has gained since there are watchers. Append a list for new ones: a watcher says how many lists it knows. */
 export const addedKeys: readonly (readonly string[])[] = [
@@ -84,7 +84,9 @@ export async function stalledWatchers(
     const machine = context.spec.watch?.machines?.find((name) => installedAs(name) === who);
     const what = `the watcher run by ${who} ${when === "now" ? "has stopped healing" : "will heal nothing after belt up"}: ${why}`;
     const restart = `${what}. It needs a restart in its folder, with ${unreadable.length > 0 ? "this version of belt" : "that corrected"}`;
-    const [message, fix] = machine === undefined ? [restart, belt("watch")] : [what, belt("watch install", machine)];
+    const install = async (name: string) =>
+      when === "now" ? await installAdvice(context, manager, [name], signal) : belt("watch install", name);
+    const [message, fix] = machine === undefined ? [restart, belt("watch")] : [what, await install(machine)];
     stalls.set(id, warning("watcher.stalled", "watcher", message, fix));
   }
   return stalls;

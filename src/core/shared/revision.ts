@@ -10,6 +10,7 @@ import type { Engine, SwarmConfig } from "../../swarm/engine.ts";
 import { currentFormat, requireKnownFormat } from "../../swarm/format.ts";
 import { digest } from "../../util/digest.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
+import { belt, type Command } from "../../util/finding.ts";
 import { readTextIfThere, removePath, writeFileAtomic } from "../../util/fs/files.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { randomHex } from "../../util/random.ts";
@@ -180,6 +181,29 @@ export async function readRevision(
   throw new BeltError("state.damaged", "the applied cluster file in the swarm is missing or damaged", {
     hint: "Publish it again: belt up",
   });
+}
+
+/** Whether the file here is the applied one, as installing a watcher requires. @throws as {@link readRevision} */
+export async function isAppliedFile(
+  context: Sharing,
+  manager: Pick<Engine, "configs">,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { revision } = await readRecord(manager, signal);
+  const applied = revision && (await readRevision(context, manager, revision.digest, signal));
+  return applied?.text === (await readSpecText(context.source, context.deps)).text;
+}
+
+/** How to install watchers from this folder. */
+export async function installAdvice(
+  context: Sharing,
+  manager: Pick<Engine, "configs">,
+  machines: readonly string[],
+  signal: AbortSignal,
+): Promise<Command> {
+  const install = belt("watch install", compressNames(machines));
+  const isApplied = await isAppliedFile(context, manager, signal).catch(() => void signal.throwIfAborted());
+  return isApplied === false ? belt("up").and(install) : install;
 }
 
 async function answerOf(context: Sharing, signal: AbortSignal) {

@@ -2,7 +2,6 @@ import path from "node:path";
 import { answerDeadlineMs, type ClusterContext, requireFresh } from "../../../core/context.ts";
 import { memberAddresses } from "../../../core/hosts/firewall/host-firewall.ts";
 import { acceptingTasks, removeWatcher, watcherFiles } from "../../../core/hosts/watcher-files.ts";
-import { readSpecText } from "../../../core/load-spec.ts";
 import { type ObservedSwarm, observeSwarm } from "../../../core/observe/observe.ts";
 import { machinesIn } from "../../../core/observe/observed.ts";
 import { isPresent, type PresentView, pickViews } from "../../../core/plan/pick.ts";
@@ -10,8 +9,7 @@ import { editFile, type FileChange } from "../../../core/run/file-edit.ts";
 import { conclude } from "../../../core/run/outcome.ts";
 import { RunResults } from "../../../core/run/results.ts";
 import { underLock } from "../../../core/run/under-lock.ts";
-import { readRecord } from "../../../core/shared/record.ts";
-import { readRevision } from "../../../core/shared/revision.ts";
+import { isAppliedFile } from "../../../core/shared/revision.ts";
 import { requireAuthority } from "../../../state/keys/keys.ts";
 import type { Outcome } from "../../../state/result.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
@@ -57,7 +55,7 @@ async function prepare(
   options: WatchInstallOptions,
   signal: AbortSignal,
 ) {
-  const { spec, deps, source, sessions } = requireFresh(context);
+  const { spec, deps, sessions } = requireFresh(context);
   if (names.length === 0)
     throw new BeltError("usage.invalid", "no machine was given to install the watcher on", {
       hint: "Name a machine, such as: belt watch install mg1",
@@ -72,10 +70,7 @@ async function prepare(
   const handover = await handoverOf(context, machines);
   await requireWithoutTasks(context, targets, observed, signal);
   // The edit is published with the whole file, and watchers would act on the rest of it.
-  const { managers } = observed.leader;
-  const { revision } = await readRecord(managers, signal);
-  const applied = revision && (await readRevision(context, managers, revision.digest, signal));
-  if (applied?.text !== (await readSpecText(source, deps)).text)
+  if (!(await isAppliedFile(context, observed.leader.managers, signal)))
     throw new BeltError("usage.invalid", "the local cluster file differs from the last applied version", {
       reason: "conflict",
       hint: "Apply it first: belt up",
