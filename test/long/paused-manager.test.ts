@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { openCluster } from "../../src/index.ts";
 import { must, patiently } from "../support/database.ts";
-import { openRig, type Rig } from "../support/rig.ts";
+import { openRig, type Rig, runShell } from "../support/rig.ts";
 
 let rig: Rig;
 beforeAll(async () => {
@@ -37,4 +37,24 @@ it("a watch of the tasks goes on while the leader is paused", async () => {
   await listings.next();
   await pause("mg1", "dockerd");
   await expect.poll(async () => (await listings.next()).value.staleReason, patiently).toBeNull();
+});
+
+it("a manager that was removed while it was paused is named so, and the printed fix brings it back", async () => {
+  const [mg1, mg3] = await Promise.all(["mg1", "mg3"].map(rig.machine));
+  const { NodeID: id } = (await mg3.queryEngine("/info")).Swarm;
+  await mg3.script("kill -STOP $(pidof dockerd)");
+  const remove = () =>
+    mg1.script(`docker node demote ${id}; docker node rm --force ${id}`).then(() => "removed", String);
+  await expect.poll(remove, patiently).toBe("removed");
+  await mg3.script("kill -CONT $(pidof dockerd)");
+  const local = async () => (await mg3.queryEngine("/info")).Swarm;
+  const stranded = { LocalNodeState: "active", ControlAvailable: true, Cluster: { ID: "" } };
+  await expect.poll(local, { timeout: 60_000 }).toMatchObject(stranded);
+
+  const { conditions } = JSON.parse((await rig.belt("status", "--check", "--json")).stdout);
+  const found = conditions.find(({ what }) => what.includes("was removed from the swarm"));
+  expect(found, JSON.stringify(conditions)).toBeDefined();
+  const { code, output } = await runShell(`${rig.state}/../..`, found.fix, ["--yes"]);
+  expect(code, output).toBe(0);
+  await must(rig, "status --check");
 });

@@ -56,10 +56,14 @@ export function membershipOf(local: LocalSwarm, expected: ExpectedSwarm): Member
  * Whether a node still considers itself a member, while the managers that it knows, which are ours, do not list it. A former
  * manager then looks for a leader forever. A join in progress has no node id yet.
  */
-function wasDropped({ state, isManager, nodeId, managers }: LocalSwarm, expected: ExpectedSwarm): boolean {
-  const waits = state === "active" ? !isManager : state === "pending" && nodeId !== "";
-  const listed = expected.nodes === undefined || expected.nodes.some(({ id }) => id === nodeId);
-  return waits && !listed && managers.some((at) => expected.managers.includes(at));
+function wasDropped(local: LocalSwarm, expected: ExpectedSwarm): boolean {
+  const { state, isManager, nodeId, swarmId, managers, managerIds = [] } = local;
+  const isListed = (wanted: string) => expected.nodes?.some(({ id }) => id === wanted);
+  if (isListed(nodeId) !== false) return false;
+  // Removed while it was frozen. Addresses are no proof here: it may hold the last copy of another swarm's state.
+  if (state === "active" && isManager) return swarmId === undefined && managerIds.some(isListed);
+  const waits = state === "active" || (state === "pending" && nodeId !== "");
+  return waits && managers.some((at) => expected.managers.includes(at));
 }
 
 /**

@@ -102,6 +102,13 @@ describe("membership", () => {
     });
   });
 
+  it("of a manager without a leader has ended only if it knows a listed node, and not just an address", () => {
+    const manager: LocalSwarm = { ...inactive, state: "active", isManager: true, nodeId: "n9", managers: [ours] };
+    const knowing = (id) => membershipOf({ ...manager, managerIds: ["n9", id] }, all);
+    expect(knowing("n1")).toMatchObject({ cause: "dropped", isManager: true });
+    expect(knowing("n8")).toMatchObject({ kind: "foreign" });
+  });
+
   it("elsewhere says where", () => {
     const worker: LocalSwarm = { ...inactive, state: "active", nodeId: "n9", managers: [theirs] };
     expect(membershipOf(worker, all)).toEqual({
