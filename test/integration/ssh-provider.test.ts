@@ -246,6 +246,7 @@ describe("a host that exists already", () => {
       "install Docker Engine and hold its packages",
       "write certificates and their key to /etc/docker/beltkit",
       "write /etc/systemd/system/docker.socket.d/10-beltkit.conf: the engine's TLS endpoint",
+      expect.stringMatching(/^write \S+\/30-beltkit-overlay.conf: /),
       "write /etc/docker/daemon.json",
       expect.stringMatching(/^write \/etc\/sysctl.d\/60-beltkit-swarm.conf: /),
     ]);

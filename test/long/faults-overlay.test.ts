@@ -1,15 +1,18 @@
 import { expect, it } from "vitest";
+import { strayLinksFile } from "../../src/core/hosts/steps/paths.ts";
 import { must, on, patiently, postgres, pushPostgres } from "../support/database.ts";
 import { openRig } from "../support/rig.ts";
 import { typed } from "../support/typed.ts";
 
+const file = "groups:\n  all: { role: manager, machines: mg1 }\n";
+const serve = (name: string, id: number) =>
+  `docker network create -d overlay -o com.docker.network.driver.overlay.vxlanid_list=${id} ${name}
+docker service create -d --name ${name} --network ${name} --endpoint-mode dnsrr --no-resolve-image --stop-signal KILL ${postgres} sleep 1d`;
+
 it("the printed fix removes a VXLAN link that keeps tasks out of their overlay, and spares the others", async () => {
-  await using rig = await openRig("vx-left", "groups:\n  all: { role: manager, machines: mg1 }\n");
+  await using rig = await openRig("vx-left", file);
   await must(rig, "up --yes");
   await pushPostgres(rig);
-  const serve = (name: string, id: number) =>
-    `docker network create -d overlay -o com.docker.network.driver.overlay.vxlanid_list=${id} ${name}
-docker service create -d --name ${name} --network ${name} --endpoint-mode dnsrr --no-resolve-image --stop-signal KILL ${postgres} sleep 1d`;
   const running = (name: string) => on(rig, "mg1", `docker ps -qf name=${name}`);
   await on(rig, "mg1", serve("well", 5000));
   await expect.poll(() => running("well"), patiently).not.toBe("");
@@ -25,4 +28,37 @@ docker service create -d --name ${name} --network ${name} --endpoint-mode dnsrr 
   await expect.poll(() => running("stuck"), patiently).not.toBe("");
   expect(await running("well")).toBe(task);
   await must(rig, "status --check");
+});
+
+it("tasks return to their overlay although the engine left its link on the host when it stopped", async () => {
+  await using rig = await openRig("vx-stop", file);
+  await must(rig, "up --yes");
+  await pushPostgres(rig);
+  const running = () => on(rig, "mg1", "docker ps -qf name=db");
+  await on(rig, "mg1", serve("db", 5000));
+  await expect.poll(running, patiently).not.toBe("");
+  // The engine leaves it too rarely to wait for. Its name alone is in the way.
+  await on(
+    rig,
+    "mg1",
+    `link=vx-001388-$(docker network inspect -f '{{slice .Id 0 5}}' db)
+ip link add vx-own type vxlan id 7 dstport 4790
+mkdir -p /run/systemd/system/docker.service.d
+printf '[Service]\\nExecStopPost=ip link add %s type vxlan id 5999 dstport 4789\\n' $link >/run/systemd/system/docker.service.d/leave.conf
+systemctl daemon-reload`,
+  );
+  const survives = async (restart: () => Promise<unknown>) => {
+    const task = await running();
+    await restart();
+    await expect.poll(running, patiently).not.toBeOneOf(["", task]);
+    expect(await on(rig, "mg1", "ls /sys/class/net | grep ^vx-")).toBe("vx-own\n");
+  };
+  const asByOlderRelease = () => on(rig, "mg1", `rm ${strayLinksFile} && systemctl daemon-reload`);
+
+  await survives(() => on(rig, "mg1", "systemctl restart docker"));
+  await asByOlderRelease();
+  await survives(() => must(rig, "restart mg1 --engine --yes"));
+  await asByOlderRelease();
+  await rig.describe(`engine: { daemon: { debug: true } }\n${file}`);
+  await survives(() => must(rig, "up --yes"));
 });

@@ -11,6 +11,7 @@ import { messageOf } from "../../util/errors.ts";
 import { belt, type Command, type Finding, problem, unknown, warning } from "../../util/finding.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import type { EngineContext, SwarmContext } from "../context.ts";
+import { removeStrayLinks } from "../hosts/engine/stray-links.ts";
 import { onMachines } from "../hosts/on-machines.ts";
 import { judgeServices } from "../observe/judge-services.ts";
 import { machinesIn, type Observed } from "../observe/observed.ts";
@@ -151,9 +152,6 @@ function lackOfRoom({ state, culprit, service }: Judged, nodes: readonly SwarmNo
 
 const vxlanExists = "error creating vxlan interface: file exists";
 
-/** A working overlay has its link in a network namespace of its own, so those on the host are leftovers. */
-const removeVxlans = "ls /sys/class/net | grep ^vx-0 | xargs -rn1 ip link delete";
-
 function findingsOf(
   judged: Judged,
   { nodes = [] }: Observed,
@@ -180,7 +178,7 @@ function findingsOf(
   if (judged.isOverlooked) return [problem("services.not-scheduled", name, what, belt("service restart", name))];
   const stale = nodes.find(({ id }) => id === culprit?.nodeId && culprit.error.includes(vxlanExists));
   if (stale) {
-    const fix = onMachines([machineNameOf(stale)], "sh", "-c", removeVxlans);
+    const fix = onMachines([machineNameOf(stale)], "sh", "-c", removeStrayLinks);
     return [
       problem("services.short", name, what, fix.explained("If Docker has left an overlay's link behind, remove it: ")),
     ];

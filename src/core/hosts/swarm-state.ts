@@ -4,6 +4,8 @@ import type { Connection } from "../../ssh/connection.ts";
 import { unlockedNodeKey } from "../../swarm/node-key.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { Secret } from "../../util/secret.ts";
+import { addStrayLinksDropIn } from "./engine/stray-links.ts";
+import { stageFunctions } from "./steps/file-scripts.ts";
 import { decodedField, field, mustRunScript } from "./steps/script.ts";
 
 /** Where engines keep their data unless they are told otherwise. */
@@ -153,7 +155,10 @@ export async function openNodeKey(
 
 /** Restarts the engine, also one that systemd has given up on. @throws BeltError `ssh.*` */
 export async function restartEngine(connection: Connection, signal: AbortSignal): Promise<void> {
-  const text = "systemctl reset-failed docker.service docker.socket 2>/dev/null; systemctl restart docker.service";
+  const text = `${stageFunctions}
+${addStrayLinksDropIn} && systemctl daemon-reload
+systemctl reset-failed docker.service docker.socket 2>/dev/null
+systemctl restart docker.service`;
   await mustRunScript(connection, { title: "restart the engine", text, deadlineMs: 180_000 }, signal);
 }
 

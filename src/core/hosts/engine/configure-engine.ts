@@ -2,7 +2,7 @@ import type { Effect } from "../../../state/events.ts";
 import { retry } from "../../../util/async/retry.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import type { HostFacts } from "../inspect/facts.ts";
-import { daemonJsonFile, serviceDropInFile, socketDropInFile, tlsGuardFile } from "../steps/paths.ts";
+import { daemonJsonFile, serviceDropInFile, socketDropInFile, strayLinksFile, tlsGuardFile } from "../steps/paths.ts";
 import { type Fields, field, mustRunScript, runScript, type Script, type ScriptResult } from "../steps/script.ts";
 import { type InspectContext, type Inspection, inspectingFirst, type Step, type StepContext } from "../steps/step.ts";
 import { applicationFor, keysAround, tlsAddress } from "./configuration.ts";
@@ -127,6 +127,7 @@ function changesOf(
   return [
     ...(dropIn.kind === "write" ? [`write ${socketDropInFile}: the engine's TLS endpoint`] : []),
     ...(isUnguarded ? [`write ${tlsGuardFile}: the engine does not start without TLS`] : []),
+    ...(fields.has("keepsStrayLinks") ? [`write ${strayLinksFile}: remove leftover overlay links at each start`] : []),
     ...(dropIn.kind === "remove" ? [`remove ${socketDropInFile}: engine.api is off`] : []),
     ...(proxy.kind === "keep" ? [] : [`${proxy.kind} ${serviceDropInFile}: the engine's proxy`]),
     ...(daemonJson === undefined ? [] : [keys]),

@@ -15,10 +15,12 @@ import {
   proxyFile,
   serviceDropInFile,
   socketDropInFile,
+  strayLinksFile,
   tlsGuardFile,
 } from "../steps/paths.ts";
 import { proxyDropIn } from "../steps/proxy.ts";
 import { logFunctions } from "./engine-log.ts";
+import { addStrayLinksDropIn } from "./stray-links.ts";
 
 /** The port of the engine's TLS endpoint. */
 const tlsPort = 2376;
@@ -83,6 +85,7 @@ ${engineState}
 END
 [ ! -e ${keyFile} ] || say key yes
 [ ! -e ${socketDropInFile} ] || [ -s ${tlsGuardFile} ] || say unguarded yes
+[ -s ${strayLinksFile} ] || say keepsStrayLinks yes
 if [ -e ${appliedFile} ]; then
   say configured yes
   read -r applied <${appliedFile}
@@ -142,6 +145,7 @@ export function applicationScript(application: Application): string {
     ...(dropIn.kind === "write" ? writeLines(socketDropInFile, dropIn.text) : []),
     ...(dropIn.kind === "remove" ? [socketDropInFile, tlsGuardFile].flatMap(removeDropIn) : []),
     ...proxyLines(proxy),
+    addStrayLinksDropIn,
     `${enable} ${units} || exit 1`,
     "systemctl daemon-reload",
     ...(restart ? [`systemctl stop docker.service ${hasSocket ? "docker.socket" : ""}`] : []),

@@ -14,6 +14,7 @@ import {
   proxyFile,
   serviceDropInFile,
   socketDropInFile,
+  strayLinksFile,
   sysctlFile,
   tlsGuardFile,
 } from "../steps/paths.ts";
@@ -37,7 +38,7 @@ export interface EngineRelease {
 /** Reads our settings on an engine. Changes nothing. @throws BeltError `engine.unfit` for files that are not JSON. */
 export async function planEngineRelease(connection: Connection, signal: AbortSignal): Promise<EngineRelease> {
   const logins = `[ ! -e ${ownedLoginsFile} ] || {\n${loginsScript}\n}`;
-  const ours = `for ours in ${folder} ${sysctlFile} ${earlyBindFile} ${mountDropInFile}; do [ ! -e "$ours" ] || say ours yes; done`;
+  const ours = `for ours in ${folder} ${sysctlFile} ${earlyBindFile} ${mountDropInFile} ${strayLinksFile}; do [ ! -e "$ours" ] || say ours yes; done`;
   const text = `${configurationScript}\n${logins}\n${ours}`;
   const fields = await mustRunScript(connection, { title: "find beltkit's settings on the engine", text }, signal);
   const current = reportedKeys(connection.name, fields, "daemonJson");
@@ -93,6 +94,10 @@ function releaseScript({ daemonJson, logins, restart }: EngineRelease & { readon
     undoSysctlScript,
     undoBootOrderScript,
     ...(restart ? [restartScript] : []),
+    // Last, because that restart may leave such a link, too.
+    `rm -f ${strayLinksFile}`,
+    removeFolderOf(strayLinksFile),
+    "systemctl daemon-reload",
     "true",
   ].join("\n");
 }

@@ -46,6 +46,9 @@ export const socketDropInFile = "/etc/systemd/system/docker.socket.d/10-beltkit.
 /** The drop-in that keeps the engine from starting with that address and without TLS. */
 export const tlsGuardFile = "/etc/systemd/system/docker.service.d/10-beltkit-tls.conf";
 
+/** The drop-in that removes leftover links of overlay networks before the engine starts. */
+export const strayLinksFile = "/etc/systemd/system/docker.service.d/30-beltkit-overlay.conf";
+
 /** The engine's proxy, as variables. It may contain a password (0600): systemd shows variables in a unit's own files to every user. */
 export const proxyFile = `${folder}/proxy.env`;
 
