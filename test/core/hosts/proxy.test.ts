@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { proxyFile, serviceDropInFile } from "../../../src/core/hosts/steps/paths.ts";
 import { groupsOf, openInWorld } from "../../support/in-world.ts";
 import { memoryStore } from "../../support/memory-store.ts";
 
@@ -35,6 +36,6 @@ it("a proxy in the file restarts each engine once, also for another password, an
   await world.describe(groups);
   expect((await restarted()).toSorted()).toEqual(all);
   const files = Object.values(world.world().machines).flatMap((machine) => Object.keys(machine.files ?? {}));
-  expect(files.filter((file) => /proxy|docker\.service\.d/.test(file))).toEqual([]);
+  expect(files.filter((file) => file === proxyFile || file === serviceDropInFile)).toEqual([]);
   expect(await planned()).toEqual([]);
 });
