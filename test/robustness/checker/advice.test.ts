@@ -8,6 +8,7 @@ it.each([
   ["Start them: belt start 'mg1,node[1:2]'. Then run belt up again.", ["start 'mg1,node[1:2]'", "up"]],
   ["mg1 would stay locked: belt does not have the unlock key", []],
   ["node2 is stopped: powered off with belt stop\n  fix: belt up", ["up"]],
+  ["belt's last change before that: belt restart node1 --engine, by root\n  fix: belt doctor", ["doctor"]],
 ])("finds the commands in: %s", (output, commands) => {
   expect(printedCommands(output)).toEqual(commands);
 });

@@ -4,12 +4,12 @@ const printed =
 /** A sentence about belt, or about a command, is not a command. */
 const prose =
   / (?:a|an|cannot|could|does|finds|has|is|it|its|lists|no|not|says|shows|the|their|them|then|was|whether|will|would)(?: |$)/;
+/** Nor is a command that has been run. */
+const past = /`belt [^`]*` run by|(?<=powered off) with|(?<=last change before that): belt/g;
 
 /** The commands in belt's output, without `belt`. */
 export function printedCommands(output: string): readonly string[] {
-  const lines = [...output.replace(/`belt [^`]*` run by|(?<=powered off) with/g, "").matchAll(printed)].map(
-    ([, line]) => line,
-  );
+  const lines = [...output.replace(past, "").matchAll(printed)].map(([, line]) => line);
   return [...new Set(lines.filter((line) => !prose.test(` ${line}`)))];
 }
 
