@@ -4,7 +4,7 @@ import type { Connection } from "../../ssh/connection.ts";
 import { unlockedNodeKey } from "../../swarm/node-key.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { Secret } from "../../util/secret.ts";
-import { addStrayLinksDropIn } from "./engine/stray-links.ts";
+import { addStrayLinksDropIn, removeStrayLinks } from "./engine/stray-links.ts";
 import { stageFunctions } from "./steps/file-scripts.ts";
 import { decodedField, field, mustRunScript } from "./steps/script.ts";
 
@@ -245,6 +245,7 @@ const dormantScript = `${findRoot}
 systemctl stop docker.socket docker.service
 systemctl reset-failed docker.socket docker.service 2>/dev/null
 rm -f "$root/swarm/docker-state.json" || exit 1
+${removeStrayLinks}
 systemctl start docker.socket
 systemctl start docker.service`;
 

@@ -1,6 +1,7 @@
 import { answerDeadlineMs, type ClusterContext, machinesByName, reach } from "../../core/context.ts";
 import { swarmAddresses } from "../../core/hosts/advertise.ts";
 import { requireRoomToRestart } from "../../core/hosts/engine/restart-room.ts";
+import { removeStrayLinks } from "../../core/hosts/engine/stray-links.ts";
 import { readHostFacts } from "../../core/hosts/inspect/host-facts.ts";
 import { endRedirection, redirectManagers } from "../../core/hosts/redirect-managers.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
@@ -192,6 +193,7 @@ systemctl reset-failed docker.socket docker.service 2>/dev/null
 cd "$root" || exit 1
 if [ "$1" = remove ]; then rm -rf swarm || exit 1
 elif [ -d swarm ]; then mv swarm "swarm.aside-$(date +%s)" || exit 1; fi
+${removeStrayLinks}
 systemctl start docker.socket
 systemctl start docker.service || exit 1
 docker ps -aq --filter label=com.docker.swarm.node.id | xargs -r docker rm -f >/dev/null 2>&1

@@ -28,6 +28,7 @@ import { type DaemonKeys, jsonText, keysToRestore, parseKeys, type SavedKeys } f
 import { lastLog } from "./engine-log.ts";
 import { requireSameStorage, storageChanges } from "./engine-storage.ts";
 import { engineFunctions, removeFolderOf } from "./engine-unit.ts";
+import { removeStrayLinks } from "./stray-links.ts";
 
 /** The files that configuring an engine changes. */
 const files = [
@@ -278,6 +279,7 @@ start_with() { # folder
   systemctl daemon-reload
   systemctl stop docker.socket docker.service 2>/dev/null
   systemctl reset-failed docker.socket docker.service 2>/dev/null
+  ${removeStrayLinks}
   systemctl start docker.socket 2>/dev/null
   systemctl start docker.service 2>/dev/null
 }

@@ -24,6 +24,7 @@ import { undoSysctlScript } from "../steps/sysctl.ts";
 import { jsonText, mergeDaemonJson, reportedKeys } from "./daemon-json.ts";
 import { keptFit } from "./engine-fit.ts";
 import { configurationScript, removeFolderOf } from "./engine-unit.ts";
+import { removeStrayLinks } from "./stray-links.ts";
 
 /** What releasing an engine changes on its machine. */
 export interface EngineRelease {
@@ -83,7 +84,7 @@ function releaseScript({ daemonJson, logins, restart }: EngineRelease & { readon
   return [
     ...(logins.length > 0 ? [stageFunctions, ...logins] : []),
     // The endpoint goes first: wherever this ends, no engine starts with it and without TLS.
-    `rm -f ${socketDropInFile} ${serviceDropInFile} ${tlsGuardFile} || exit 1`,
+    `rm -f ${socketDropInFile} ${serviceDropInFile} ${tlsGuardFile} ${strayLinksFile} || exit 1`,
     ...[socketDropInFile, serviceDropInFile].map(removeFolderOf),
     "systemctl daemon-reload || exit 1",
     `if ${isOurs} && [ -e ${daemonJsonFile} ]; then ${write} || exit 1; fi`,
@@ -94,10 +95,6 @@ function releaseScript({ daemonJson, logins, restart }: EngineRelease & { readon
     undoSysctlScript,
     undoBootOrderScript,
     ...(restart ? [restartScript] : []),
-    // Last, because that restart may leave such a link, too.
-    `rm -f ${strayLinksFile}`,
-    removeFolderOf(strayLinksFile),
-    "systemctl daemon-reload",
     "true",
   ].join("\n");
 }
@@ -114,6 +111,7 @@ const restartScript = `
 if systemctl -q is-active docker.service; then
   systemctl stop docker.service docker.socket 2>/dev/null
   systemctl reset-failed docker.service docker.socket 2>/dev/null
+  ${removeStrayLinks}
   systemctl start docker.socket 2>/dev/null
   systemctl start docker.service || exit 1
 elif systemctl -q is-active docker.socket; then systemctl restart docker.socket || exit 1

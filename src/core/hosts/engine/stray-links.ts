@@ -4,7 +4,7 @@ import { strayLinksFile } from "../steps/paths.ts";
 /**
  * Removes the VXLAN links that an engine has left on its host. To take an overlay down, an engine moves the link there from the
  * overlay's namespace, and then deletes it. If it exits in between, the link keeps the overlay's id, and the node cannot join that
- * overlay again, however often the engine is restarted.
+ * overlay again, however often the engine is restarted. Scripts that stop an engine run this too: an older release wrote no drop-in.
  */
 export const removeStrayLinks = "ls /sys/class/net | grep -x vx-0.....-..... | xargs -rn1 ip link delete";
 
