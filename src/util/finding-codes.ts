@@ -57,7 +57,7 @@ export type FindingCode =
   | `stack.${"network-full" | "network-unused" | "content-differs" | "content-unknown" | "content-not-shared"}`
   | `stack.${"volume-missing" | "port-closed" | "update-paused" | "update-gap" | "backup-label" | "proxy-labels"}`
   | "sudo.refused"
-  | "host.no-esp"
+  | `host.${"no-esp" | "no-mesh"}`
   | `file.${"reverts" | "no-effect"}`
   | `swarm.${"external-ca" | "small-ingress"}`
   | `watcher.${"paused" | "silent" | "stalled" | "file-not-applied" | "other-file" | "no-reservations"}`;

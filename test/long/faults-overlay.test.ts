@@ -62,3 +62,40 @@ systemctl daemon-reload`,
   await rig.describe(`engine: { daemon: { debug: true } }\n${file}`);
   await survives(() => must(rig, "up --yes"));
 });
+
+it("ready nodes outside of the routing mesh are named while a service uses it, and the fix brings them back", async () => {
+  await using rig = await openRig("vx-mesh", `${file}  workers: { role: worker, machines: "node[1:2]" }\n`);
+  await must(rig, "up --yes");
+  await pushPostgres(rig);
+  const id = (await on(rig, "mg1", "docker network inspect -f '{{slice .Id 0 5}}' ingress")).trim();
+  for (const name of ["mg1", "node1"])
+    await on(
+      rig,
+      name,
+      `rm ${strayLinksFile} && systemctl daemon-reload
+systemctl stop docker.socket docker
+timeout 60 sh -c 'until ip link show vx-001000-${id} || ip link add vx-001000-${id} type vxlan id 4096 dstport 4789; do sleep 1; done'
+systemctl start docker`,
+    );
+  await expect.poll(async () => (await rig.belt("status", "--check")).code, patiently).toBe(0);
+
+  await on(
+    rig,
+    "mg1",
+    `docker service create -q --name web -p 8080:80 --constraint node.hostname==node2 --no-resolve-image --stop-signal KILL ${postgres} sleep 1d`,
+  );
+  const checked = await rig.belt("status", "--check", "--json");
+  const { conditions } = JSON.parse(checked.stdout);
+  expect([checked.code, conditions]).toMatchObject([6, [{ code: "host.no-mesh", machines: ["mg1", "node1"] }]]);
+  const missing = "the ingress network is missing on mg1,node1";
+  expect((await rig.belt("doctor")).stdout).toMatch(new RegExp(`problem +overlay +${missing}`));
+  expect(await must(rig, "recover --yes")).toContain(missing);
+
+  await typed(rig, conditions[0].fix);
+  for (const name of ["mg1", "node1"])
+    await expect
+      .poll(() => on(rig, name, "nsenter --net=/run/docker/netns/ingress_sbox ip -o address || :"), patiently)
+      .toContain("inet 10.");
+  await on(rig, "mg1", "docker node update --availability drain node1");
+  await must(rig, "status --check");
+});

@@ -1,6 +1,7 @@
 import { isIPv4 } from "node:net";
 import { type ClusterContext, emit } from "../../core/context.ts";
 import { encryptedIn, encryptionFindings } from "../../core/health/encryption.ts";
+import { meshFindings } from "../../core/health/mesh.ts";
 import { expiriesInFolder, judgeExpiries } from "../../core/hosts/certificate-expiry.ts";
 import { judgeDisks } from "../../core/hosts/disks.ts";
 import type { MachineView, Observed } from "../../core/observe/observed.ts";
@@ -65,7 +66,7 @@ const faultChecks: Partial<Record<FindingCode | Rung, keyof typeof checks>> = {
 
 function checkOf(found: Finding): string {
   if (found.code === "host.reboot-due") return "nodes";
-  if (found.code === "host.no-esp") return "overlay";
+  if (["host.no-esp", "host.no-mesh", "host.mesh.unknown"].includes(found.code)) return "overlay";
   if (found.code === "host.port-taken") return "ports";
   return found.rung ? (faultChecks[found.code] ?? faultChecks[found.rung] ?? "nodes") : areaOf(found);
 }
@@ -102,6 +103,7 @@ export async function examine(
     ...(await outdatedRuntimes(nodes, signal)),
     ...all.flatMap((view) => ingressWarnings(view.name, takenOn(context, observed, view, ports.get(view.name)))),
     ...(await encryptionFindings(context, observed, signal)),
+    ...(await meshFindings(context, observed, climbed.faults, signal)),
     ...judgeBoot(nodes),
     ...judgeReboots(nodes),
     ...judgeClocks(nodes),

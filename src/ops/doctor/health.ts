@@ -2,6 +2,7 @@ import type { ClusterContext } from "../../core/context.ts";
 import { diskMountsOf } from "../../core/data/holdings.ts";
 import type { BalancerStatus } from "../../core/health/balancer.ts";
 import { dataFindings } from "../../core/health/data.ts";
+import { MeshCheck } from "../../core/health/mesh.ts";
 import type { Picture } from "../../core/health/picture.ts";
 import { serviceFindings } from "../../core/health/services.ts";
 import { expiriesInFolder, expiriesInLabels, judgeExpiries } from "../../core/hosts/certificate-expiry.ts";
@@ -26,7 +27,7 @@ type Context = Diagnosing & Pick<ClusterContext, "folder" | "stale" | "unlockKey
 
 /** How thoroughly a cluster's health is read. */
 export interface HealthOptions {
-  /** Whether to ask all nodes for their disks, containerd and due reboots, with a connection to each. By default, only where tasks are stuck, or failed for lack of space. */
+  /** Whether to ask all nodes for their disks, containerd, routing mesh and due reboots, with a connection to each. By default, only where tasks are stuck, or failed for lack of space. */
   readonly allDisks?: boolean;
   /** The answer of a call of `Cluster.balancer` that is under way, so that the balancer is not asked twice. */
   readonly balancer?: Promise<BalancerStatus | undefined>;
@@ -52,16 +53,20 @@ export async function healthOf(
   { allDisks = false, suspects = [], visit, picture }: HealthReading & { readonly picture: Promise<Picture> },
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
+  const mesh = allDisks ? new MeshCheck(context, observed, signal) : undefined;
   const [faults, { services }, data] = await Promise.all([
     diagnose(context, observed, suspects, signal),
     picture,
     picture.then((seen) => dataFindings(context, seen, signal)),
   ]);
   const history = [...services.tasks.values()].flat();
+  const askMore = async (machine: Machine): Promise<void> => {
+    await Promise.all([mesh?.ask(machine), visit?.(machine)]);
+  };
   const { disks, stalled } = await hostFindingsOf(
     context,
     observed,
-    { history: allDisks ? undefined : history, visit },
+    { history: allDisks ? undefined : history, visit: askMore },
     signal,
   );
   // A node whose disks cannot be read, or whose containerd is silent, has a fault that the swarm does not see.
@@ -84,6 +89,7 @@ export async function healthOf(
     ...(await serviceFindings(context, await picture, signal)),
     ...data,
     ...diskFindings,
+    ...(mesh?.findings(found) ?? []),
     ...judgeExpiries(expiries, context.deps.clock.now()),
     ...(await keyFindings(context, observed)),
   ];

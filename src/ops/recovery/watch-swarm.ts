@@ -1,4 +1,5 @@
 import { type ClusterContext, emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
+import { meshFindings } from "../../core/health/mesh.ts";
 import { probeContainer } from "../../core/hosts/probe-container.ts";
 import { judgeServices, readEvidence } from "../../core/observe/judge-services.ts";
 import { leaderAmong } from "../../core/observe/leader.ts";
@@ -11,6 +12,7 @@ import type { StoredObject } from "../../swarm/engine.ts";
 import { isTransient, noManager } from "../../swarm/managers.ts";
 import { isShort, unclearText } from "../../swarm/tasks/judge.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
+import { findingLine } from "../../util/finding.ts";
 import { unlockManager } from "../membership/unlock-swarm.ts";
 import { managerPortError } from "../membership/verify-ports.ts";
 import { demotedManagers, desiredManagers, extraManagers, faultsAfter } from "./repair.ts";
@@ -40,7 +42,8 @@ const pollMs = 2000;
 /**
  * Watches a swarm until it is complete: every manager of the file has a vote and its machine's address, every running machine's node
  * is ready, and every service has its tasks. If anything was changed, it must also stay so for a while. A failure goes to the results.
- * Missing tasks, secrets and configs, and managers that the file does not have, are only reported: another try would not help.
+ * Missing tasks, secrets and configs, nodes outside of the routing mesh, and managers that the file does not have, are only reported:
+ * another try would not help.
  */
 export async function watchSwarm(context: LiveCluster, watch: Watch, signal: AbortSignal): Promise<void> {
   const [first] = desiredManagers(context.spec, watch.givenUp);
@@ -75,7 +78,8 @@ async function untilSteady(context: LiveCluster, watch: Watch, signal: AbortSign
   const end = clock.elapsed() + watch.verifyMs;
   let seen = await untilComplete(context, watch, { end, waitsForTasks: changed }, signal);
   if (changed && watch.steadyMs > 0) seen = await staysComplete(context, watch, seen, signal);
-  for (const message of seen.notes) emit(context, { event: "note", message });
+  const ofMesh = seen.observed ? await meshFindings(context, seen.observed, [], signal) : [];
+  for (const message of [...seen.notes, ...ofMesh.map(findingLine)]) emit(context, { event: "note", message });
   if (watch.kept) await reportLost(context, watch.kept, signal);
   return { effect: "unchanged", detail: "all nodes are ready" };
 }
@@ -151,6 +155,8 @@ function runningManagers(
 }
 
 interface Check {
+  /** Absent if no manager answered. */
+  readonly observed?: Observed;
   readonly faults: readonly string[];
   /** What another check would not change: services without all of their tasks, and managers that differ from the file. */
   readonly notes: readonly string[];
@@ -176,6 +182,7 @@ async function check(context: LiveCluster, givenUp: ReadonlySet<string>, signal:
     const nodes = (observed.nodes ?? []).map(({ id, status, manager }) => `${id} ${status} ${manager?.reachability}`);
     const faults = faultsAfter(context.spec, observed, givenUp);
     return {
+      observed,
       faults: faults.length > 0 ? faults : await cutOff(context, givenUp, observed, signal),
       notes: [
         ...demotedManagers(context.spec, new Map(observed.machines.map((view) => [view.name, view]))),
