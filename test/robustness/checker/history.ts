@@ -73,6 +73,8 @@ export interface Command {
   readonly line: string;
   readonly at: number;
   readonly end: number;
+  /** The seconds that it got beyond the limit for commands. */
+  readonly extra?: number;
   /** `null` if a signal ended it. */
   readonly code: number | null;
   readonly output: string;

@@ -12,7 +12,15 @@ export const limits = {
   alert: 180,
   /** For any command. */
   command: 360,
+  /** For a command to end after a wait that ran past that limit. */
+  report: 60,
 };
+
+/** The seconds that a command gets, once, beyond its limit: it may finish a wait whose end its last line has announced. */
+export function overtime(output: string): number {
+  const [, waited, most] = /still waiting \((\d+) s of at most (\d+) s\).*\n$/.exec(output)?.map(Number) ?? [];
+  return waited <= most && most <= limits.command ? most - waited + limits.report : 0;
+}
 
 export const isRefusal = (code: number | null): boolean => code === 2 || code === 4 || code === 5;
 

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { knownAs } from "./known.ts";
-import { defects, disagreement } from "./model.ts";
+import { defects, disagreement, overtime } from "./model.ts";
 import { rules, violationsAt } from "./rules.ts";
 
 /** A history without a fault. Each entry begins 100 s after the one before. */
@@ -93,6 +93,7 @@ const cases = [
   [8, "advises itself", (h) => Object.assign(advised(h.up).command, { code: 3, advice: [{ line: "up", unknown: [] }] }), (h) => h.up.troubles.push("partition")],
   [8, "did not heal", (h) => [leaveDown(h), advised(h.up)], (h) => (h.end.checks[1].output = "By hand: plug it in")],
   [9, "did not end", (h) => (h.backup.command.end += 400)],
+  [9, "within 390 s", (h) => Object.assign(h.backup.command, { end: h.backup.command.end + 400, extra: 30 })],
   [9, "node2 is out of service", leaveDown],
   [10, "the password in the output", (h) => (h.up.command.output = "with hunter2")],
   [10, "in first/journal", (h) => h.up.leaks.push("the password in first/journal")],
@@ -136,4 +137,14 @@ it.for(cases)("rule %i reports: %s", ([rule, what, doctor, excuse]) => {
   if (!excuse) return;
   excuse(history);
   expect(judge(history)).toEqual([]);
+});
+
+it.each([
+  ["still waiting (304 s of at most 316 s): shop_api runs 0 of 1 tasks\n", 72],
+  ["still waiting (304 s of at most 316 s): shop_api runs 0 of 1 tasks\nnode1: restarted\n", 0],
+  ["still waiting (320 s of at most 316 s): shop_api runs 0 of 1 tasks\n", 0],
+  ["still waiting (8 s of at most 3600 s): node1\n", 0],
+  ["still waiting (354.3 s): for node1\n", 0],
+])("a command that has printed %j at its limit gets %i s more", (output, seconds) => {
+  expect(overtime(output)).toBe(seconds);
 });

@@ -150,8 +150,8 @@ export const rules: Readonly<Record<string, Rule>> = {
   },
 
   *"Every command ends, and the cluster becomes whole once the faults do"(entry, past) {
-    for (const { at, end, line } of commandsOf(entry))
-      if (end - at >= limits.command) yield `belt ${line} did not end within ${limits.command} s`;
+    for (const { at, end, line, extra = 0 } of commandsOf(entry))
+      if (end - at >= limits.command + extra) yield `belt ${line} did not end within ${limits.command + extra} s`;
     if (entry.step.repair && !isWhole(entry.after) && !needsPerson(lastRepair(past)))
       yield `after the repair, ${defects(entry.after).join(", ")}`;
   },

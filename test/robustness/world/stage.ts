@@ -10,7 +10,7 @@ import { printedCommands, unknownWords, wordsOf } from "../checker/advice.ts";
 import { startClients } from "../checker/clients.ts";
 import type { Command, History, Step } from "../checker/history.ts";
 import { watchForLeaks } from "../checker/leaks.ts";
-import { limits } from "../checker/model.ts";
+import { limits, overtime } from "../checker/model.ts";
 import { clusterFile, stackFile } from "./files.ts";
 import { providers } from "./machines.ts";
 import { startServers } from "./servers.ts";
@@ -99,7 +99,12 @@ export async function openStage(stack: AsyncDisposableStack, history: History, p
     for (const [name, text] of Object.entries(files)) writeFileSync(`${cwd}/${name}.yml`, text);
     let printed = "";
     const { signal, kill, ended } = start(`--yes ${line}`, cwd, (text) => (printed += text));
-    const timers = [setTimeout(kill, (limits.command + 1) * 1000)];
+    let extra = 0;
+    const atLimit = () => {
+      extra = overtime(printed);
+      timers.push(setTimeout(kill, (extra + 1) * 1000));
+    };
+    const timers = [setTimeout(atLimit, limits.command * 1000)];
     if (meanwhile?.signal) timers.push(setTimeout(signal, meanwhile.after * 1000, meanwhile.signal));
     const [code, end, output] = [await ended, now(), toText(printed)];
     timers.forEach(clearTimeout);
@@ -108,7 +113,7 @@ export async function openStage(stack: AsyncDisposableStack, history: History, p
     if (written !== pulled) files.cluster = written;
     const advice = [];
     for (const one of printedCommands(output)) advice.push({ line: one, unknown: await unknownWords(one, help) });
-    return { line, at, end, code, output, advice };
+    return { line, at, end, extra, code, output, advice };
   }
 
   let watcher: Promise<unknown> | undefined;
