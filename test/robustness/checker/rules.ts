@@ -138,7 +138,9 @@ export const rules: Readonly<Record<string, Rule>> = {
       const strangers = ownWords(line).filter((word) => hostnames.includes(word) && !after.machines[word]);
       for (const word of [...unknown, ...strangers]) yield `belt does not know "${word}" in its advice: belt ${line}`;
     }
-    const wasWarned = past.at(-2)?.checks.at(-1)?.output.includes("the cluster file cannot be read");
+    const status = past.at(-2)?.checks.at(-1)?.output ?? "";
+    const edit = /^belt: cluster\.yml has one problem$.*^next: ([^\n]+)/ms.exec(command?.output ?? "")?.[1];
+    const wasWarned = status.includes("the cluster file cannot be read") || (edit && status.includes(`fix: ${edit}\n`));
     if (step.advice !== undefined && command?.code === 2 && !wasWarned)
       yield `belt rejects its own advice: belt ${command.line}`;
     const [first] = command?.code ? command.advice.filter(({ line }) => !/^(status|report)/.test(line)) : [];
