@@ -97,5 +97,9 @@ systemctl start docker`,
       .poll(() => on(rig, name, "nsenter --net=/run/docker/netns/ingress_sbox ip -o address || :"), patiently)
       .toContain("inet 10.");
   await on(rig, "mg1", "docker node update --availability drain node1");
+  // node2 takes a while to find its restarted manager.
+  await expect
+    .poll(() => on(rig, "mg1", "docker node inspect -f '{{.Status.State}}' node2"), patiently)
+    .toContain("ready");
   await must(rig, "status --check");
 });
