@@ -70,6 +70,35 @@ it("names the program that holds the port of the engine's API", async () => {
   await runFixIn(up);
 });
 
+/** The engine runs only in short bursts, so its farewell to the peers times out. */
+async function leaveSlowly(): Promise<void> {
+  await scene.node1.script(
+    `engine=$(pidof dockerd); docker swarm leave & leaving=$!
+    while sleep 0.15; kill -0 $leaving 2>/dev/null; do kill -STOP $engine; sleep 1.1; kill -CONT $engine; done; wait $leaving`,
+  );
+  await scene.mg1.run("docker", "node", "rm", "--force", hostnameOf("node1"));
+  expect(await scene.node1.run("ss", "-Hltnp")).toMatch(/:7946 .*"dockerd"/);
+}
+
+it("restarts an engine that kept the gossip port when it left", async () => {
+  await leaveSlowly();
+  expect(await run("belt up", true)).toContain("restarting its engine, which still holds 7946/tcp");
+  expect(await run("belt doctor", true)).toContain("containers find each other by name");
+});
+
+it("leaves that restart to the owner while a container runs", async () => {
+  await leaveSlowly();
+  await scene.node1.script(
+    `cd /; tar -c bin lib* | docker import - localhost:1/bare
+    docker run -d -v /usr:/usr:ro --stop-timeout 1 --name theirs localhost:1/bare sleep 600`,
+  );
+  const up = await run("belt up", false);
+  expect(up).toContain("it stops these containers: theirs.");
+  expect(await scene.node1.run("docker", "ps", "--format", "{{.Names}}")).toBe("theirs\n");
+  await run(/may stop, run: (belt .*)/.exec(up)?.[1] ?? "false", true);
+  expect(await run("belt doctor", true)).toContain("containers find each other by name");
+});
+
 it("names containers before a join, and accepts the same port at another address", async () => {
   await leave();
   const start = "docker run -d -v /usr:/usr:ro";

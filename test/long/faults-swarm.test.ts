@@ -12,6 +12,8 @@ async function rejoin({ mg1, node1, address }: Scene, flags: string): Promise<vo
   const token = (await mg1.run("docker", "swarm", "join-token", "-q", "worker")).trim();
   await node1.run("docker", "swarm", "leave");
   await mg1.run("docker", "node", "rm", "--force", hostnameOf("node1"));
+  // A slow leave keeps the gossip port, which would be a second fault.
+  await node1.script("! ss -Hltn | grep -q :7946 || systemctl restart docker");
   await node1.script(`docker swarm join ${flags} --token ${token} ${address.mg1}:2377`);
 }
 

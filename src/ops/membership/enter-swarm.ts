@@ -3,6 +3,7 @@ import type { ClusterContext, SwarmChanger } from "../../core/context.ts";
 import { advertiseAddress, swarmAddresses } from "../../core/hosts/advertise.ts";
 import { requireRoom } from "../../core/hosts/disk-risks.ts";
 import type { HostFacts } from "../../core/hosts/inspect/facts.ts";
+import { hasStaleGossip } from "../../core/hosts/inspect/taken-ports.ts";
 import { runScript } from "../../core/hosts/steps/script.ts";
 import { predecessorOf } from "../../core/observe/former-node.ts";
 import type { Leader } from "../../core/observe/leader.ts";
@@ -44,6 +45,7 @@ import { expiredAs } from "./expired.ts";
 import { forceLeave } from "./force-leave.ts";
 import type { Formation } from "./formation.ts";
 import { restartIdleEngine } from "./restart-idle.ts";
+import { freeGossipPort } from "./stale-gossip.ts";
 import { choosePools } from "./swarm-pools.ts";
 import { giveKey, rememberUnlockKey, unlocked } from "./unlock.ts";
 
@@ -85,6 +87,12 @@ type Joined = JoinResult & PhaseResult & { readonly leader: Leader };
  */
 export async function enterSwarm(entry: Entry, signal: AbortSignal): Promise<ExpectedNode> {
   const { name, role } = entry.node;
+  if (hasStaleGossip(entry.facts.ports))
+    await entry.results.phase(name, "configure", async () =>
+      (await freeGossipPort(entry.context, entry.session, signal))
+        ? { effect: "changed", detail: "its engine was restarted" }
+        : { effect: "unchanged", detail: "its engine needs no restart" },
+    );
   const joined = role === "manager" ? await enterAsManager(entry, signal) : await enterAsWorker(entry, signal);
   await entry.results.phase(name, "label", () => label(entry, joined, signal));
   return { name, nodeId: joined.nodeId, role };
@@ -311,7 +319,10 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
         isExpiredWorker: async () => (await expiredAs(context, session.machine, signal)) === "worker",
         why: (inner) => joinProgress(entry, leader, inner),
         repair: begun || !entry.existed || wasRemoved(entry),
-        leave: () => forceLeave(context, session, signal),
+        leave: async () => {
+          await forceLeave(context, session, signal);
+          await freeGossipPort(context, session, signal);
+        },
         clock: context.deps.clock,
         emit: context.deps.emit,
       },

@@ -21,10 +21,7 @@ export async function restartIdleEngine(
   signal: AbortSignal,
 ): Promise<void> {
   const note = (message: string): void => emit(context, { event: "note", machine: engine.name, message });
-  const own = (await engine.storage.containers(signal))
-    .filter(({ isRunning, labels }) => isRunning && !("com.docker.swarm.service.name" in labels))
-    .map(({ name }) => name)
-    .sort();
+  const own = await ownContainers(engine, signal);
   if (own.length > 0) await requireRoomToRestart(connection, signal);
   note(`restarting its engine${why}${own.length > 0 ? `. Containers that restart with it: ${own.join(", ")}` : ""}`);
   await restartEngine(connection, signal);
@@ -32,4 +29,12 @@ export async function restartIdleEngine(
   const script = { title: "start the host's own containers", text: startScript, args: own, deadlineMs: 90_000 };
   const stopped = (await mustRunScript(connection, script, signal)).get("stopped");
   if (stopped) note(`could not start these containers again: ${stopped.toSorted().join(", ")}`);
+}
+
+/** The names of the running containers that belong to no service. */
+export async function ownContainers(engine: Session["engine"], signal: AbortSignal): Promise<readonly string[]> {
+  return (await engine.storage.containers(signal))
+    .filter(({ isRunning, labels }) => isRunning && !("com.docker.swarm.service.name" in labels))
+    .map(({ name }) => name)
+    .sort();
 }

@@ -1,5 +1,5 @@
 import { answerDeadlineMs, type LiveCluster } from "../../core/context.ts";
-import { portLines, portsIn } from "../../core/hosts/inspect/port-holders.ts";
+import { type HostPorts, portLines, portsIn } from "../../core/hosts/inspect/port-holders.ts";
 import {
   bindAgain,
   freeingAdvice,
@@ -11,6 +11,7 @@ import {
 import { dataPathPortOf } from "../../core/hosts/run-steps.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
 import { findRoot } from "../../core/hosts/swarm-state.ts";
+import type { Session } from "../../core/sessions.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { gossipPort } from "../../swarm/ports.ts";
 import { poll } from "../../util/async/wait.ts";
@@ -20,6 +21,14 @@ import { BeltError } from "../../util/errors.ts";
 const listenMs = 15_000;
 
 const script = { title: "see who has the swarm's ports", text: `${findRoot}\n${portLines}`, readOnly: true };
+
+/** Asks a host who has the swarm's ports. @throws BeltError `ssh.*` */
+export async function readPorts(
+  connection: Session["connection"],
+  signal: AbortSignal,
+): Promise<HostPorts | undefined> {
+  return portsIn(await mustRunScript(connection, script, signal));
+}
 
 /** Why a node that the managers list as ready cannot use overlay networks; `undefined` if it has its ports. @throws BeltError `ssh.*` */
 export async function portError(
@@ -32,7 +41,7 @@ export async function portError(
   const what = `the engine on ${name} does not listen on ${gossipPort}/tcp, which overlay networks need`;
   const wait = { ms: Math.max(listenMs, connection.patienceMs ?? 0), everyMs: 500, what };
   const taken = await poll(deps, wait, signal, async () => {
-    const ports = portsIn(await mustRunScript(connection, script, signal));
+    const ports = await readPorts(connection, signal);
     const found = takenPorts(ports, needs).filter(({ use }) => use === "overlay");
     return (found.length > 0 || !lacksGossip(ports)) && found;
   });

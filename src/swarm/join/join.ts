@@ -22,7 +22,7 @@ export interface SwarmJoin extends Waiter, Pick<Wait, "why"> {
    * certainly in no other swarm.
    */
   readonly repair: boolean;
-  /** Discards such a membership, if that takes more than a call to the engine. */
+  /** Discards such a membership or an expired one, if that takes more than a call to the engine. */
   readonly leave?: () => Promise<void>;
   /** Whether it is a worker of this swarm whose certificate has expired; asked of one that the managers do not hear from. */
   readonly isExpiredWorker?: () => Promise<boolean>;
@@ -55,10 +55,8 @@ export interface JoinResult {
  */
 export async function joinSwarm(join: SwarmJoin, signal: AbortSignal): Promise<JoinResult> {
   const { found, node } = await currentMembership(join, signal);
-  if (found.kind !== "none" && node?.status !== "ready" && (await join.isExpiredWorker?.())) {
-    await join.engine.swarm.leave(true, signal);
-    return { nodeId: await enter(join, signal), effect: "changed" };
-  }
+  if (found.kind !== "none" && node?.status !== "ready" && (await join.isExpiredWorker?.()))
+    return { nodeId: await enterAnew(join, signal), effect: "changed" };
   switch (found.kind) {
     case "member":
       return { nodeId: found.nodeId, effect: "unchanged", node };
@@ -91,6 +89,10 @@ async function finish(
 ): Promise<string> {
   if (found.cause === "joining") return await watchJoin(join, signal);
   if (found.cause === "locked" || !join.repair) throw halfJoined(join.engine.name, found, join.canRecover);
+  return await enterAnew(join, signal);
+}
+
+async function enterAnew(join: SwarmJoin, signal: AbortSignal): Promise<string> {
   await (join.leave?.() ?? join.engine.swarm.leave(true, signal));
   return await enter(join, signal);
 }

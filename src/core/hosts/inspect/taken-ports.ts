@@ -64,6 +64,12 @@ export function lacksGossip(ports: HostPorts | undefined): boolean {
   return ports?.listenAddress !== undefined && ports.own.every(({ port }) => port !== gossipPort);
 }
 
+/** Whether an engine that is in no swarm listens for gossip. */
+export function hasStaleGossip(ports: HostPorts | undefined): boolean {
+  if (!ports || ports.listenAddress !== undefined) return false;
+  return ports.own.some(({ protocol, port }) => protocol === "tcp" && port === gossipPort);
+}
+
 /** Such as `serf (pid 812, unit serf.service) holds 7946/tcp and 7946/udp, which overlay networks need`. */
 export function takenText(taken: readonly TakenPort[]): string {
   const texts = taken.map(({ who, use }) => {
