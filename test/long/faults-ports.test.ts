@@ -70,19 +70,57 @@ it("names the program that holds the port of the engine's API", async () => {
   await runFixIn(up);
 });
 
-/** The engine runs only in short bursts, so its farewell to the peers times out. */
-async function leaveSlowly(): Promise<void> {
+/**
+ * The engine runs only in short bursts, so its farewell to the peers times out. It says none if the pauses have made it give up on
+ * them, and then has to join and leave again.
+ */
+async function leaveSlowly(triesLeft = 6): Promise<void> {
   await scene.node1.script(
     `engine=$(pidof dockerd); docker swarm leave & leaving=$!
     while sleep 0.15; kill -0 $leaving 2>/dev/null; do kill -STOP $engine; sleep 1.1; kill -CONT $engine; done; wait $leaving`,
   );
   await scene.mg1.run("docker", "node", "rm", "--force", hostnameOf("node1"));
-  expect(await scene.node1.run("ss", "-Hltnp")).toMatch(/:7946 .*"dockerd"/);
+  if (/:7946 .*"dockerd"/.test(await scene.node1.run("ss", "-Hltnp"))) return;
+  expect(triesLeft, "the engine frees the port every time").toBeGreaterThan(0);
+  await run("belt up", true);
+  await leaveSlowly(triesLeft - 1);
 }
 
 it("restarts an engine that kept the gossip port when it left", async () => {
   await leaveSlowly();
   expect(await run("belt up", true)).toContain("restarting its engine, which still holds 7946/tcp");
+  expect(await run("belt doctor", true)).toContain("containers find each other by name");
+});
+
+/** Returns what `doctor` and `up` then say. */
+async function joinWithKeptPort(address: string): Promise<string[]> {
+  await leaveSlowly();
+  const token = (await scene.mg1.run("docker", "swarm", "join-token", "-q", "worker")).trim();
+  await scene.node1.script(`docker swarm join --advertise-addr ${address} --token ${token} ${scene.address.mg1}:2377`);
+  await untilReady();
+  const outputs = [await run("belt doctor", false), await run("belt up", false)];
+  for (const output of outputs) {
+    expect(output).toContain("still holds 7946/tcp for a swarm that it has left");
+    expect(output).not.toMatch(/verified|filter/);
+  }
+  return outputs;
+}
+
+it("does not verify an engine that kept the port and was joined by hand", async () => {
+  const [, up] = await joinWithKeptPort(scene.address.node1);
+  expect(await run(/frees the port: (belt .*)/.exec(up)?.[1] ?? "false", true)).toContain("verified");
+  expect(await run("belt doctor", true)).toContain("containers find each other by name");
+});
+
+it("names the kept port, then the address, if the join by hand advertised another one", async () => {
+  const other = scene.address.node1.replace(/\d+$/, "250");
+  await scene.node1.script(`ip address add ${other}/32 dev lo`);
+  const [doctor] = await joinWithKeptPort(other);
+  await run(/belt restart --engine .*/.exec(doctor)?.[0] ?? "false", true);
+  const second = await run("belt doctor", false);
+  expect(second).toContain(`node1 advertises ${other}`);
+  await run(/belt swarm leave .*/.exec(second)?.[0] ?? "false", true);
+  await scene.node1.script(`ip address del ${other}/32 dev lo`);
   expect(await run("belt doctor", true)).toContain("containers find each other by name");
 });
 

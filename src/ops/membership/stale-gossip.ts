@@ -1,8 +1,7 @@
 import type { ClusterContext } from "../../core/context.ts";
-import { hasStaleGossip } from "../../core/hosts/inspect/taken-ports.ts";
+import { hasStaleGossip, keepsGossipPort } from "../../core/hosts/inspect/taken-ports.ts";
 import { onMachines } from "../../core/hosts/on-machines.ts";
 import type { Session } from "../../core/sessions.ts";
-import { gossipPort } from "../../swarm/ports.ts";
 import { BeltError } from "../../util/errors.ts";
 import { belt } from "../../util/finding.ts";
 import { ownContainers, restartIdleEngine } from "./restart-idle.ts";
@@ -23,18 +22,17 @@ export async function freeGossipPort(
   const { connection, engine } = session;
   if (!hasStaleGossip(await readPorts(connection, signal))) return false;
   if ((await engine.info(signal)).swarm.state !== "inactive") return false;
-  const holds = `still holds ${gossipPort}/tcp for a swarm that it has left`;
   const own = await ownContainers(engine, signal);
   if (own.length > 0) {
     const fix = onMachines([engine.name], "systemctl", "restart", "docker").and(belt("up"));
     throw new BeltError(
       "host.unfit",
-      `the engine on ${engine.name} ${holds}, so overlay networks would not work there`,
+      `the engine on ${engine.name} ${keepsGossipPort}, so overlay networks would not work there`,
       {
         hint: `Only a restart frees the port, and it stops these containers: ${own.join(", ")}. When they may stop, run: ${fix}`,
       },
     );
   }
-  await restartIdleEngine(context, session, `, which ${holds}`, signal);
+  await restartIdleEngine(context, session, `, which ${keepsGossipPort}`, signal);
   return true;
 }

@@ -3,6 +3,7 @@ import { type HostPorts, portLines, portsIn } from "../../core/hosts/inspect/por
 import {
   bindAgain,
   freeingAdvice,
+  keepsGossipPort,
   lacksGossip,
   type PortNeeds,
   takenPorts,
@@ -40,14 +41,19 @@ export async function portError(
   const connection = await sessions.connect(needs.machine, answerDeadlineMs, signal);
   const what = `the engine on ${name} does not listen on ${gossipPort}/tcp, which overlay networks need`;
   const wait = { ms: Math.max(listenMs, connection.patienceMs ?? 0), everyMs: 500, what };
-  const taken = await poll(deps, wait, signal, async () => {
+  const seen = await poll(deps, wait, signal, async () => {
     const ports = await readPorts(connection, signal);
-    const found = takenPorts(ports, needs).filter(({ use }) => use === "overlay");
-    return (found.length > 0 || !lacksGossip(ports)) && found;
+    const taken = takenPorts(ports, needs).filter(({ use }) => use === "overlay");
+    return (taken.length > 0 || ports?.blocksItself || !lacksGossip(ports)) && { taken, ports };
   });
-  if (!taken)
+  if (!seen)
     return new BeltError("host.unfit", what, {
       hint: `An engine opens that port only when it starts: ${bindAgain(name)}`,
+    });
+  const { taken, ports } = seen;
+  if (ports?.blocksItself)
+    return new BeltError("host.unfit", `the engine on ${name} ${keepsGossipPort}, so it cannot use overlay networks`, {
+      hint: `Only a restart frees the port: ${bindAgain(name)}`,
     });
   if (taken.length === 0) return undefined;
   return new BeltError("host.unfit", `${name}: ${takenText(taken)}`, { hint: freeingAdvice(name, taken, true) });

@@ -4,11 +4,13 @@ import { type Fields, field } from "../steps/script.ts";
 
 /**
  * Reports who listens on the ports that a node may need. `root` must be the engine's data folder. Any UDP port may be the data path,
- * but a media server has thousands, so only the first hundred others count. A socket without a process is the kernel's.
+ * but a media server has thousands, so only the first hundred others count. A socket without a process is the kernel's. Only
+ * its log tells whether the engine's gossip socket is that of its present swarm. A long log is slow to read, so it is read to its end
+ * only if the time of the join has the error.
  */
 export const portLines = `
 if sockets=$(ss -Hlntupe 2>/dev/null); then
-  joined= others=0 tunnels=
+  joined= others=0 tunnels= gossiper=
   { read -r joined <"$root/swarm/docker-state.json"; } 2>/dev/null
   say ports "$joined"
   while read -r protocol _ _ _ at _ users; do
@@ -16,7 +18,7 @@ if sockets=$(ss -Hlntupe 2>/dev/null); then
     case $port in ${engineTlsPort}|${managementPort}|${defaultDataPathPort}|${gossipPort}) usual=yes ;; esac
     [ -n "$usual" ] || { [ "$protocol" = udp ] && [ $((others += 1)) -le 100 ]; } || continue
     case $users in
-      *'"dockerd"'*) ;;
+      *'"dockerd"'*) [ "$port" != ${gossipPort} ] || gossiper=\${users##*pid=} ;;
       *pid=*)
         holder=\${users##*pid=}
         { while read -r line; do
@@ -34,6 +36,12 @@ if sockets=$(ss -Hlntupe 2>/dev/null); then
   done <<END
 $sockets
 END
+  if [ -n "$joined" ] && [ -n "$gossiper" ]; then
+    last_try() { timeout 3 journalctl -b -q -r -o cat "_PID=\${gossiper%%,*}" "$@" 2>/dev/null | grep -Em1 'Initializing Libnetwork Agent|in agentInit'; }
+    case $(last_try -U "@$(($(stat -c %Y "$root/swarm/docker-state.json" 2>/dev/null) + 120))") in *'address already in use'*)
+      case $(last_try) in *Initializing*) ;; *) say blocksItself yes ;; esac ;;
+    esac
+  fi
   [ -z "$tunnels" ] || ip -d -o link show up type vxlan 2>/dev/null | while read -r _ line; do say vxlan "$line"; done
 fi`;
 
@@ -58,6 +66,8 @@ export interface HostPorts {
   /** The engine's own sockets, and those whose process cannot be seen. */
   readonly own: readonly Binding[];
   readonly holders: readonly Holder[];
+  /** Set if the engine listens for gossip, but has logged that it found that port in use when it joined. */
+  readonly blocksItself?: boolean;
 }
 
 /** Parses the answer to {@link portLines}; `undefined` if the host cannot list its sockets. */
@@ -68,6 +78,7 @@ export function portsIn(fields: Fields): HostPorts | undefined {
     listenAddress: /"ListenAddr":"([^"]+)"/.exec(field(fields, "ports"))?.[1],
     own: sockets.filter(({ who }) => who === ""),
     holders: [...sockets.filter(({ who }) => who !== ""), ...(fields.get("vxlan") ?? []).flatMap(deviceIn)],
+    ...(fields.has("blocksItself") && { blocksItself: true }),
   };
 }
 

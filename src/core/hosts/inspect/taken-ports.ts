@@ -59,10 +59,14 @@ function overlap(held: string, needed: string): boolean {
   return ["*", needed, everyAddressLike(needed)].includes(held) || needed === everyAddressLike(held);
 }
 
-/** Whether an engine that is in a swarm does not listen for gossip. It tries only when it starts or joins. */
+/** Whether an engine that is in a swarm does not listen for that swarm's gossip. It tries only when it starts or joins. */
 export function lacksGossip(ports: HostPorts | undefined): boolean {
-  return ports?.listenAddress !== undefined && ports.own.every(({ port }) => port !== gossipPort);
+  if (ports?.listenAddress === undefined) return false;
+  return ports.blocksItself === true || ports.own.every(({ port }) => port !== gossipPort);
 }
+
+/** What an engine does that has kept the gossip port. */
+export const keepsGossipPort = `still holds ${gossipPort}/tcp for a swarm that it has left`;
 
 /** Whether an engine that is in no swarm listens for gossip. */
 export function hasStaleGossip(ports: HostPorts | undefined): boolean {

@@ -1,3 +1,4 @@
+import { keepsGossipPort } from "../../../core/hosts/inspect/taken-ports.ts";
 import { onMachines } from "../../../core/hosts/on-machines.ts";
 import type { MachineView, Observed } from "../../../core/observe/observed.ts";
 import { hasMoved, renumberedManagers } from "../../../core/plan/moved-managers.ts";
@@ -85,6 +86,11 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
   }
   if (local.state === "error") return found(whyFailed(reading, local, expected));
   const isReady = nodes?.some(({ id, status }) => id === local.nodeId && status === "ready");
+  if (isReady && reading.ports?.blocksItself)
+    return fault("membership.no-gossip", [name], `${name} is ready, but cannot use overlay networks`, {
+      ...expected.restart,
+      cause: `its engine ${keepsGossipPort}`,
+    });
   if (!isReady || reading.hasJustStarted || reading.listening.includes(gossipPort)) return undefined;
   const words = reading.complaint && `, and its last error about the swarm was "${reading.complaint}"`;
   const deaf = `the engine on ${name} does not listen on ${gossipPort}/tcp, which overlay networks need${words}`;
