@@ -92,12 +92,16 @@ it("restarts an engine that kept the gossip port when it left", async () => {
   expect(await run("belt doctor", true)).toContain("containers find each other by name");
 });
 
-/** Returns what `doctor` and `up` then say. */
-async function joinWithKeptPort(address: string): Promise<string[]> {
+async function joinByHand(address: string): Promise<void> {
   await leaveSlowly();
   const token = (await scene.mg1.run("docker", "swarm", "join-token", "-q", "worker")).trim();
   await scene.node1.script(`docker swarm join --advertise-addr ${address} --token ${token} ${scene.address.mg1}:2377`);
   await untilReady();
+}
+
+/** Returns what `doctor` and `up` then say. */
+async function joinWithKeptPort(address: string): Promise<string[]> {
+  await joinByHand(address);
   const outputs = [await run("belt doctor", false), await run("belt up", false)];
   for (const output of outputs) {
     expect(output).toContain("still holds 7946/tcp for a swarm that it has left");
@@ -109,6 +113,23 @@ async function joinWithKeptPort(address: string): Promise<string[]> {
 it("does not verify an engine that kept the port and was joined by hand", async () => {
   const [, up] = await joinWithKeptPort(scene.address.node1);
   expect(await run(/frees the port: (belt .*)/.exec(up)?.[1] ?? "false", true)).toContain("verified");
+  expect(await run("belt doctor", true)).toContain("containers find each other by name");
+});
+
+it.for([
+  ["its log is gone", "journalctl --rotate; sleep 2; journalctl --vacuum-time=1s"],
+  ["its host has no ss", "chmod -x /usr/bin/ss"],
+])("asks such an engine itself if %s", async ([, hide], { onTestFinished }) => {
+  const onBoth = (script: string) => Promise.all([scene.mg1, scene.node1].map((host) => host.script(script)));
+  onTestFinished(async () => void (await onBoth("chmod +x /usr/bin/ss")));
+  await joinByHand(scene.address.node1);
+  await onBoth(hide);
+  const up = await run("belt up", false);
+  expect(up).toContain("the engine on node1 lists no peers in the ingress network, so it cannot use overlay networks");
+  expect(up).not.toMatch(/verified|on mg1 lists|cannot tell/);
+  const fixed = await run(/when it starts: (belt .*)/.exec(up)?.[1] ?? "false", true);
+  expect(fixed).toContain("verified");
+  expect(fixed).not.toContain("cannot tell");
   expect(await run("belt doctor", true)).toContain("containers find each other by name");
 });
 

@@ -1,11 +1,10 @@
-import { z } from "zod";
 import type { Machine } from "../../providers/provider.ts";
-import { listNetworks, listServices } from "../../swarm/stacks/live.ts";
+import { findIngress, localIngress } from "../../swarm/ingress.ts";
+import { listServices } from "../../swarm/stacks/live.ts";
 import { isOnNetwork } from "../../swarm/tasks/addresses.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { poll } from "../../util/async/wait.ts";
-import { isBeltError } from "../../util/errors.ts";
 import { belt, type Finding, problem, unknown } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { type EngineContext, reach } from "../context.ts";
@@ -16,7 +15,6 @@ import type { Session } from "../sessions.ts";
 /** How long an engine that has just started may take to join the ingress network, in milliseconds. */
 const joinMs = 15_000;
 const maxAtOnce = 32;
-const networkSchema = z.object({ Containers: z.record(z.string(), z.unknown()).nullish() });
 
 /** Finds the nodes that are outside of the routing mesh while a service uses it. The managers list them as ready, and no task fails. */
 export class MeshCheck {
@@ -78,24 +76,15 @@ export class MeshCheck {
     const manager = machinesIn(this.#observed).get(this.#observed.by ?? "");
     if (!manager) return undefined;
     return await this.#on(manager, async ({ calls }, signal) => {
-      const ingress = (await listNetworks(calls, signal)).find(({ settings }) => settings["Ingress"]);
+      const ingress = await findIngress(calls, signal);
       if (!ingress) return undefined;
       const services = await listServices(calls, {}, signal);
       return services.some(({ spec }) => isOnNetwork(spec, ingress.settings)) ? ingress.id : undefined;
     });
   }
 
-  /** A worker outside of a network does not know it, and a manager shows it without the endpoint that each member has. */
-  #hasEndpoint(machine: Machine, id: string): Promise<boolean> {
-    return this.#on(machine, async ({ calls }, signal) => {
-      try {
-        const { Containers } = await calls.get(`/networks/${encodeURIComponent(id)}`, networkSchema, signal);
-        return Object.keys(Containers ?? {}).length > 0;
-      } catch (error) {
-        if (isBeltError(error, "engine.missing")) return false;
-        throw error;
-      }
-    });
+  async #hasEndpoint(machine: Machine, id: string): Promise<boolean> {
+    return (await this.#on(machine, ({ calls }, signal) => localIngress(calls, id, signal))).hasEndpoint;
   }
 
   #on<T>(machine: Machine, question: (session: Session, signal: AbortSignal) => Promise<T>): Promise<T> {

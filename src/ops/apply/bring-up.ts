@@ -6,7 +6,7 @@ import { engineChoicesFor } from "../../core/hosts/cluster-engine.ts";
 import { CopiedHosts } from "../../core/hosts/copied-hosts.ts";
 import { isPinnable, keepProof, openUnfinished, ownHostKey } from "../../core/hosts/host-key.ts";
 import type { HostFacts } from "../../core/hosts/inspect/facts.ts";
-import { lacksGossip, type PortNeeds, portFindings } from "../../core/hosts/inspect/taken-ports.ts";
+import { type Doubtful, isGossipUnknown, lacksGossip, portFindings } from "../../core/hosts/inspect/taken-ports.ts";
 import { dataPathPortOf, type HostAtWork, runSteps } from "../../core/hosts/run-steps.ts";
 import { settingsDigests } from "../../core/hosts/settings-drift.ts";
 import { bootstrapSteps, stepsWithFirewall } from "../../core/hosts/steps/index.ts";
@@ -55,8 +55,7 @@ export interface BroughtUp {
   readonly formation: Formation;
   /** The networks of every machine that was inspected. */
   readonly networks: NetworksByMachine;
-  /** The nodes that seemed to lack a port when they were inspected. */
-  readonly doubtful: readonly PortNeeds[];
+  readonly doubtful: readonly Doubtful[];
   /** Set if the settings rollout was paused, with the machines that it has not changed yet. */
   readonly paused: Paused | undefined;
 }
@@ -169,7 +168,7 @@ interface Shared {
   /** The groups of which a machine was dialed again after it replaced its host key. */
   readonly triedLogins: Set<string>;
   readonly networks: Map<string, readonly string[]>;
-  readonly doubtful: PortNeeds[];
+  readonly doubtful: Doubtful[];
   /** Asked only about machines that another folder has left unfinished. */
   readonly swarm: () => Promise<SwarmAnswer>;
   /** Read once, after the first bootstrap: the cluster has its keys by then. */
@@ -361,7 +360,11 @@ async function bootstrap(
           spec.swarm.advertise,
         );
         if (found.some(({ severity }) => severity === "problem")) throw refusal("host.unfit", found);
-        if (role && (found.length > 0 || (facts.engineActive && lacksGossip(facts.ports)))) doubtful.push(needs);
+        const doubts = {
+          seemsToLackPort: found.length > 0 || (facts.engineActive && lacksGossip(facts.ports)),
+          isGossipUnknown: isGossipUnknown(facts.ports),
+        };
+        if (role && (doubts.seemsToLackPort || doubts.isGossipUnknown)) doubtful.push({ ...needs, ...doubts });
       }
       wasActive ??= facts.engineActive;
       requirePoolsBeside(context, machine.name, facts);

@@ -1,5 +1,5 @@
 import { type ClusterContext, emit, type LiveCluster } from "../../core/context.ts";
-import type { PortNeeds } from "../../core/hosts/inspect/taken-ports.ts";
+import type { Doubtful } from "../../core/hosts/inspect/taken-ports.ts";
 import { type StalePin, stalePins } from "../../core/observe/former-node.ts";
 import type { Leader } from "../../core/observe/leader.ts";
 import { observe } from "../../core/observe/observe.ts";
@@ -16,6 +16,7 @@ import { BeltError, isBeltError } from "../../util/errors.ts";
 import { refusal } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
+import { gossipErrors } from "./verify-gossip.ts";
 import { portError } from "./verify-ports.ts";
 
 /** How long the swarm may take to list every node as ready after the last join. */
@@ -32,8 +33,8 @@ interface Verifying {
   readonly leader: Leader;
   /** The nodes that the leader has listed since the last change. It is asked again only if they are not as expected. */
   readonly seen?: readonly SwarmNode[] | undefined;
-  /** The nodes to ask for their ports: the managers list a node as ready without them. */
-  readonly doubtful?: readonly PortNeeds[];
+  /** The nodes to ask about overlay networks: the managers list a node as ready without them. */
+  readonly doubtful?: readonly Doubtful[];
 }
 
 /**
@@ -51,7 +52,7 @@ export async function verify(
   let nodes: readonly SwarmNode[] = [];
   let dead: readonly SwarmNode[] = [];
   let pins: readonly StalePin[] = [];
-  const portErrors = new Map<string, BeltError>();
+  let unfit: ReadonlyMap<string, BeltError> = new Map();
   const names = new Map(members.map(({ nodeId, name }) => [nodeId, name]));
   const confirm = async (): Promise<PhaseResult> => {
     const within = (deadlineMs: number, waitedMs = 0) =>
@@ -64,13 +65,8 @@ export async function verify(
       });
     nodes = seen && faultsOf(seen, members).length === 0 ? seen : await untilRight();
     const asked = doubtful.filter(({ machine }) => !results.failed.has(machine.name));
-    // A node that cannot be asked again is left to the managers' word.
-    await mapBounded(asked, maxAtOnce, async (needs) => {
-      const error = await portError(context, needs, signal);
-      if (error) portErrors.set(needs.machine.name, error);
-    });
-    signal.throwIfAborted();
-    if (portErrors.size === 0)
+    unfit = await overlayErrors(context, asked, leader, signal);
+    if (unfit.size === 0)
       emit(context, {
         event: "verified",
         nodes: nodes.map((node) => ({
@@ -87,7 +83,7 @@ export async function verify(
   };
   // Failures are in the results, so the command ends as partly done.
   await results.phase(leader.name, "verify", confirm).catch(() => signal.throwIfAborted());
-  for (const [name, error] of portErrors) await results.fail(name, "verify", error);
+  for (const [name, error] of unfit) await results.fail(name, "verify", error);
   for (const node of dead) await results.fail(machineNameOf(node), "verify", deadVoter(node, nodes));
   for (const { nodeId, isStuck, error } of pins) {
     const machine = names.get(nodeId) ?? nodeId;
@@ -95,6 +91,25 @@ export async function verify(
     else emit(context, { event: "note", machine, message: `${error.message}. ${error.hint}` });
   }
   return nodes;
+}
+
+/** Why nodes cannot use overlay networks, by name. The host is asked first, since it can name the cause. */
+async function overlayErrors(
+  context: LiveCluster,
+  doubtful: readonly Doubtful[],
+  { managers }: Leader,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, BeltError>> {
+  const errors = new Map<string, BeltError>();
+  const unclear = new Set(doubtful.map(({ machine }) => machine));
+  // A host that cannot be asked again stays unclear.
+  await mapBounded(doubtful, maxAtOnce, async (node) => {
+    const error = node.seemsToLackPort && (await portError(context, node, signal));
+    if (error) errors.set(node.machine.name, error);
+    if (error || !node.isGossipUnknown) unclear.delete(node.machine);
+  });
+  signal.throwIfAborted();
+  return new Map([...errors, ...(await gossipErrors(context, { machines: [...unclear], managers }, signal))]);
 }
 
 /** @throws BeltError `swarm.unverified` if the diagnosis finds a blocked network path between nodes. */

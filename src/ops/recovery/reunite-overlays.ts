@@ -1,11 +1,10 @@
-import { z } from "zod";
 import { answerDeadlineMs, emit, type LiveCluster, reach } from "../../core/context.ts";
 import { endRedirection, redirectGossip } from "../../core/hosts/redirect-managers.ts";
 import { observeSwarm } from "../../core/observe/observe.ts";
 import { until } from "../../core/run/node-wait.ts";
 import type { Machine } from "../../providers/provider.ts";
+import { findIngress, localIngress } from "../../swarm/ingress.ts";
 import { hostIn } from "../../swarm/ports.ts";
-import { listNetworks } from "../../swarm/stacks/live.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { belt } from "../../util/finding.ts";
@@ -14,7 +13,6 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 /** An engine looks for its lost peers at least once a minute. */
 const reunionMs = 90_000;
 const maxAtOnce = 32;
-const peersSchema = z.object({ Peers: z.array(z.object({ IP: z.string() })).nullish() });
 
 /**
  * Makes sure that all ready nodes gossip with the manager that the swarm was started from. An engine that kept running looks only
@@ -28,13 +26,10 @@ export async function reuniteOverlays(context: LiveCluster, manager: Machine, si
   const others = ready.flatMap(({ name, machine }) => (name !== manager.name && machine) || []);
   if (others.length === 0) return;
   // Every node is a member of the ingress network.
-  const networks = await listNetworks((await reach(context, manager, signal)).calls, signal);
-  const { id = "ingress" } = networks.find(({ settings }) => settings["Ingress"]) ?? {};
+  const { id = "ingress" } = (await findIngress((await reach(context, manager, signal)).calls, signal)) ?? {};
   const peersOf = async (machine: Machine, inner = signal): Promise<readonly string[]> => {
-    const asked = reach(context, machine, inner, answerDeadlineMs).then(({ calls }) =>
-      calls.get(`/networks/${encodeURIComponent(id)}`, peersSchema, inner),
-    );
-    return (await asked.catch(() => void inner.throwIfAborted()))?.Peers?.map(({ IP }) => IP) ?? [];
+    const asked = reach(context, machine, inner, answerDeadlineMs).then(({ calls }) => localIngress(calls, id, inner));
+    return (await asked.catch(() => void inner.throwIfAborted()))?.peers ?? [];
   };
   const known = await peersOf(manager);
   const unasked: string[] = [];

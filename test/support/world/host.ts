@@ -447,6 +447,7 @@ function facts(
     ...(engine !== "" && { dockerd: `Docker version ${engine.replace(/^5:/, "")}` }),
     active: configured ? "active" : "inactive",
     cloudInit: "none",
+    ports: "",
     now: String(Math.floor(nowMs / 1000)),
     swarm: inSwarm ? "yes" : "no",
     unused: inSwarm ? "no" : "yes",

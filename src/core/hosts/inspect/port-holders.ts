@@ -4,8 +4,8 @@ import { type Fields, field } from "../steps/script.ts";
 
 /**
  * Reports who listens on the ports that a node may need. `root` must be the engine's data folder. Any UDP port may be the data path,
- * but a media server has thousands, so only the first hundred others count. A socket without a process is the kernel's. Only
- * its log tells whether the engine's gossip socket is that of its present swarm. A long log is slow to read, so it is read to its end
+ * but a media server has thousands, so only the first hundred others count. A socket without a process is the kernel's. The
+ * engine's log tells whether its gossip socket is that of its present swarm. A long log is slow to read, so it is read to its end
  * only if the time of the join has the error.
  */
 export const portLines = `
@@ -38,8 +38,9 @@ $sockets
 END
   if [ -n "$joined" ] && [ -n "$gossiper" ]; then
     last_try() { timeout 3 journalctl -b -q -r -o cat "_PID=\${gossiper%%,*}" "$@" 2>/dev/null | grep -Em1 'Initializing Libnetwork Agent|in agentInit'; }
-    case $(last_try -U "@$(($(stat -c %Y "$root/swarm/docker-state.json" 2>/dev/null) + 120))") in *'address already in use'*)
-      case $(last_try) in *Initializing*) ;; *) say blocksItself yes ;; esac ;;
+    case $(last_try -U "@$(($(stat -c %Y "$root/swarm/docker-state.json" 2>/dev/null) + 120))") in
+      *Initializing*) say blocksItself no ;;
+      *'address already in use'*) case $(last_try) in *'address already in use'*) say blocksItself yes ;; esac ;;
     esac
   fi
   [ -z "$tunnels" ] || ip -d -o link show up type vxlan 2>/dev/null | while read -r _ line; do say vxlan "$line"; done
@@ -66,7 +67,7 @@ export interface HostPorts {
   /** The engine's own sockets, and those whose process cannot be seen. */
   readonly own: readonly Binding[];
   readonly holders: readonly Holder[];
-  /** Set if the engine listens for gossip, but has logged that it found that port in use when it joined. */
+  /** Whether an engine that listens for gossip found that port in use when it joined; absent if its log does not tell. */
   readonly blocksItself?: boolean;
 }
 
@@ -78,7 +79,7 @@ export function portsIn(fields: Fields): HostPorts | undefined {
     listenAddress: /"ListenAddr":"([^"]+)"/.exec(field(fields, "ports"))?.[1],
     own: sockets.filter(({ who }) => who === ""),
     holders: [...sockets.filter(({ who }) => who !== ""), ...(fields.get("vxlan") ?? []).flatMap(deviceIn)],
-    ...(fields.has("blocksItself") && { blocksItself: true }),
+    ...(fields.has("blocksItself") && { blocksItself: field(fields, "blocksItself") === "yes" }),
   };
 }
 

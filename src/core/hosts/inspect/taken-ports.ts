@@ -18,6 +18,12 @@ export interface PortNeeds {
   readonly address?: string | undefined;
 }
 
+/** A node whose inspection did not show that it can use overlay networks. */
+export interface Doubtful extends PortNeeds {
+  readonly seemsToLackPort: boolean;
+  readonly isGossipUnknown: boolean;
+}
+
 const purposes = {
   api: "the engine's API needs",
   management: "a manager needs",
@@ -63,6 +69,13 @@ function overlap(held: string, needed: string): boolean {
 export function lacksGossip(ports: HostPorts | undefined): boolean {
   if (ports?.listenAddress === undefined) return false;
   return ports.blocksItself === true || ports.own.every(({ port }) => port !== gossipPort);
+}
+
+/** Whether the host leaves open if its engine gossips: it cannot list its sockets, or no log shows that the present swarm got the port. */
+export function isGossipUnknown(ports: HostPorts | undefined): boolean {
+  if (!ports) return true;
+  const listens = ports.listenAddress !== undefined && ports.own.some(({ port }) => port === gossipPort);
+  return listens && ports.blocksItself !== false;
 }
 
 /** What an engine does that has kept the gossip port. */
