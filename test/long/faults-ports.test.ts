@@ -121,12 +121,20 @@ it.for([
   ["its host has no ss", "chmod -x /usr/bin/ss"],
 ])("asks such an engine itself if %s", async ([, hide], { onTestFinished }) => {
   const onBoth = (script: string) => Promise.all([scene.mg1, scene.node1].map((host) => host.script(script)));
-  onTestFinished(async () => void (await onBoth("chmod +x /usr/bin/ss")));
+  onTestFinished(async () => {
+    await onBoth("chmod +x /usr/bin/ss");
+    await scene.mg1.script("docker service rm web");
+  });
   await joinByHand(scene.address.node1);
   await onBoth(hide);
+  // Whether the engine still has the ingress network of its last swarm depends on timing.
+  expect(await run("belt up")).toMatch(/node1: failed at verify|cannot tell whether overlay networks work on node1/);
+  await scene.mg1.script(
+    "docker service create -d --no-resolve-image --replicas 0 -p 80:80 --name web localhost:1/web",
+  );
   const up = await run("belt up", false);
-  expect(up).toContain("the engine on node1 lists no peers in the ingress network, so it cannot use overlay networks");
-  expect(up).not.toMatch(/verified|on mg1 lists|cannot tell/);
+  expect(up).toMatch(/failed at verify: the (engine on node1 lists no peers|ingress network is missing on node1)/);
+  expect(up).not.toMatch(/verified|mg1: failed|cannot tell/);
   const fixed = await run(/when it starts: (belt .*)/.exec(up)?.[1] ?? "false", true);
   expect(fixed).toContain("verified");
   expect(fixed).not.toContain("cannot tell");

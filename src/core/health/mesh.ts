@@ -1,7 +1,5 @@
 import type { Machine } from "../../providers/provider.ts";
-import { findIngress, localIngress } from "../../swarm/ingress.ts";
-import { listServices } from "../../swarm/stacks/live.ts";
-import { isOnNetwork } from "../../swarm/tasks/addresses.ts";
+import { findIngress, isMeshUsed, localIngress, outsideMesh } from "../../swarm/ingress.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { poll } from "../../util/async/wait.ts";
@@ -60,7 +58,7 @@ export class MeshCheck {
     const among = (names: ReadonlySet<string>): readonly string[] =>
       this.#observed.machines.flatMap(({ name }) => (names.has(name) && !faulty.has(name) ? name : []));
     const [outside, unclear] = [among(this.#outside), among(this.#unclear)];
-    const missing = `the ingress network is missing on ${compressNames(outside)}, so the routing mesh's ports do not answer there`;
+    const missing = outsideMesh(compressNames(outside));
     const unasked = `cannot tell whether the routing mesh includes ${compressNames(unclear)}`;
     const restart = belt("restart --engine", compressNames(outside));
     return [
@@ -77,9 +75,7 @@ export class MeshCheck {
     if (!manager) return undefined;
     return await this.#on(manager, async ({ calls }, signal) => {
       const ingress = await findIngress(calls, signal);
-      if (!ingress) return undefined;
-      const services = await listServices(calls, {}, signal);
-      return services.some(({ spec }) => isOnNetwork(spec, ingress.settings)) ? ingress.id : undefined;
+      return ingress && (await isMeshUsed(calls, ingress, signal)) ? ingress.id : undefined;
     });
   }
 

@@ -2,7 +2,7 @@ import { answerDeadlineMs, type EngineContext, emit, reach } from "../../core/co
 import { bindAgain } from "../../core/hosts/inspect/taken-ports.ts";
 import type { Managers } from "../../core/observe/managers.ts";
 import type { Machine } from "../../providers/provider.ts";
-import { findIngress, type LocalIngress, localIngress } from "../../swarm/ingress.ts";
+import { findIngress, isMeshUsed, type LocalIngress, localIngress, outsideMesh } from "../../swarm/ingress.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { poll } from "../../util/async/wait.ts";
@@ -25,27 +25,29 @@ export async function gossipErrors(
   const errors = new Map<string, BeltError>();
   if (machines.length === 0) return errors;
   const { deps } = context;
-  const ingress = findIngress(managers.calls, signal);
+  const finding = findIngress(managers.calls, signal);
+  let isUsed: Promise<boolean> | undefined;
   // One end for all nodes, so that their waits do not add up.
   const endMs = deps.clock.elapsed() + Math.max(startMs, context.sessions.patienceMs(machines));
   const doubts = new Map<string, string>();
   await mapBounded(machines, maxAtOnce, async (machine) => {
     const { name } = machine;
     try {
-      const id = (await ingress)?.id;
-      if (id === undefined) return void doubts.set(name, "the swarm has no ingress network to ask about");
+      const ingress = await finding;
+      if (!ingress) return void doubts.set(name, "the swarm has no ingress network to ask about");
       let last: LocalIngress | undefined;
       const what = `the engine on ${name} lists no peers in the ingress network`;
       const wait = { ms: Math.max(0, endMs - deps.clock.elapsed()), everyMs: 500, what };
       const gossips = await poll(deps, wait, signal, async () => {
-        last = await ask(context, machine, id, signal);
+        last = await ask(context, machine, ingress.id, signal);
         return last.peers.length > 0;
       });
       if (gossips) return;
+      if (last?.hasEndpoint) return void errors.set(name, unfit(name, `${what}, so it cannot use overlay networks`));
       // Other networks may still work, as when this one has no free address.
-      if (!last?.hasEndpoint) return void doubts.set(name, "the ingress network is missing there");
-      const hint = `An engine sets up gossip when it starts: ${bindAgain(name)}`;
-      errors.set(name, new BeltError("host.unfit", `${what}, so it cannot use overlay networks`, { hint }));
+      isUsed ??= isMeshUsed(managers.calls, ingress, signal);
+      if (await isUsed) errors.set(name, unfit(name, outsideMesh(name)));
+      else doubts.set(name, "the ingress network is missing there");
     } catch (error) {
       doubts.set(name, messageOf(error));
     }
@@ -58,6 +60,10 @@ export async function gossipErrors(
     emit(context, { event: "note", message });
   }
   return errors;
+}
+
+function unfit(name: string, message: string): BeltError {
+  return new BeltError("host.unfit", message, { hint: `An engine tries again when it starts: ${bindAgain(name)}` });
 }
 
 function ask(context: EngineContext, machine: Machine, id: string, signal: AbortSignal): Promise<LocalIngress> {

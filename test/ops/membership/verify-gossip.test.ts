@@ -6,9 +6,14 @@ import { FakeClock } from "../../support/clock.ts";
 const alone = { Containers: { "ingress-sbox": {} } };
 const gossiping = { ...alone, Peers: [{ IP: "10.0.0.2" }] };
 const refuse = (code, message) => () => Promise.reject(new BeltError(code, message));
+const missing = refuse("engine.missing", "network i not found");
+const publishing = (PublishMode) => async (path) =>
+  path === "/networks"
+    ? [{ id: "i", settings: { Ingress: true } }]
+    : [{ spec: { EndpointSpec: { Ports: [{ PublishMode }] } } }];
 
 /** `inspect` answers for each node, and gets the time since the start. */
-async function check(inspect, { count = 2, list = async () => [{ id: "i", settings: { Ingress: true } }] } = {}) {
+async function check(inspect, { count = 2, list = publishing("host") } = {}) {
   const clock = new FakeClock();
   const startMs = clock.elapsed();
   const notes = [];
@@ -29,9 +34,13 @@ it("fails engines without peers, after one wait for all", async () => {
   expect(await check(() => alone, { count: 200 })).toEqual({ failed: 200, notes: [], tookMs: 15_000 });
 });
 
+it("fails engines without the ingress network while a service uses it", async () => {
+  expect(await check(missing, { list: publishing("ingress") })).toMatchObject({ failed: 2, notes: [] });
+});
+
 it.each([
   ["no answer", () => new Promise(() => {}), {}],
-  ["the ingress network is missing there", refuse("engine.missing", "network i not found"), {}],
+  ["the ingress network is missing there", missing, {}],
   ["the swarm has no ingress network", () => alone, { list: async () => [] }],
   ["no leader", () => alone, { list: refuse("swarm.no-leader", "no leader") }],
 ])("says that it cannot tell: %s", async (why, inspect, options) => {
