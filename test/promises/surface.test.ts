@@ -11,10 +11,11 @@ import type { TypeSurface } from "./surface/types.ts";
 
 let library: TypeSurface;
 let today: Awaited<ReturnType<typeof commandLineOf>>;
+// Compiles the library and plays a whole session, which takes minutes on a busy host.
 beforeAll(async () => {
   library = libraryOf(root);
   today = await commandLineOf(root, library, session);
-});
+}, 600_000);
 
 /** What the steps of a release no longer show. They are among today's steps, in the same order. */
 function lostInSession(recorded: Surface["session"]): readonly string[] {
