@@ -89,6 +89,31 @@ it("a dry run is blocked by an unhealthy machine too, in every operator's folder
   await expect(dryRun()).rejects.toMatchObject({ code: "guard.unhealthy" });
 });
 
+/** The codes with which a bootstrap fails, first in a dry run and then for real. */
+async function bootstrapFailures(world: InWorld, names: readonly string[]) {
+  const stop = new AbortController();
+  const bootstrap = async (cluster) =>
+    (await cluster.machines.bootstrap(names, {}, stop.signal)).failures.map(({ error }) => error.code);
+  return [await world.with((cluster) => readOnly(stop, () => bootstrap(cluster))), await world.with(bootstrap)];
+}
+
+it("so is the dry run of a command that would give the settings to another engine", async () => {
+  const { world, canary, others } = await openBroken();
+  await using _ = world;
+  const blocked = [["guard.unhealthy"], ["guard.unhealthy"]];
+  expect(await bootstrapFailures(world, [canary, ...others.slice(0, 1)])).toEqual(blocked);
+  await asAnotherOperator(world);
+  expect(await bootstrapFailures(world, others.slice(0, 1))).toEqual(blocked);
+});
+
+it("a dry run that would restart a manager for new settings meets the quorum guard", async () => {
+  const groups = groupsOf("mg[1:2]", "node1");
+  await using world = await openInWorld(groups, {}, folderStore);
+  await world.up();
+  await world.describe(groups, ", daemon: { debug: true }");
+  expect(await bootstrapFailures(world, ["mg1"])).toEqual([["guard.no-spare"], ["guard.no-spare"]]);
+});
+
 it("undo needs no manager", async () => {
   const { world, canary } = await openBroken();
   await using _ = world;

@@ -41,6 +41,11 @@ it("a log driver with which no container starts stops at the canary, blocks the 
     expect(failuresOf(await rig.up())).toContain(`${other} configure guard.unhealthy`);
     const restart = await rig.belt("restart", other, "--yes");
     expect(restart.stderr).toContain(`${stop.machine} has not been healthy since it was changed`);
+    for (const command of [["bootstrap"], ["swarm", "init"], ["swarm", "join", "mg1"]]) {
+      const dry = await rig.belt(...command, other, "--dry-run");
+      expect(dry.code, dry.stdout + dry.stderr).toBe((await rig.belt(...command, other)).code);
+      expect(dry.stderr).toContain(`${stop.machine} has not been healthy since it was changed`);
+    }
     expect(await changed()).toBe(1);
     const closed = await rig.belt("docker", "node", "inspect", stop.machine, "--format", "{{.Spec.Availability}}");
     expect(closed.stdout).toBe("pause");

@@ -111,7 +111,7 @@ async function faultSinceChange(
   ms = 0,
 ): Promise<BeltError | undefined> {
   if (!context.journal.state.lacking.get(machine.name)?.unhealthy) return undefined;
-  const fault = await faultOn(context, machine, signal, ms);
+  const fault = await inspecting(() => faultOn(context, machine, signal, ms));
   await admitTasks(context, machine, fault, signal);
   if (!fault) await markUnhealthy(context, machine.name, false);
   return fault;

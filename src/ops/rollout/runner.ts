@@ -225,8 +225,6 @@ export class Runner {
     const [first] = targets;
     if (!first) return;
     requireWindow(first.name, this.#closedWindow(first.group));
-    // A dry run ends at the first record, which the guard itself may write.
-    if (isReadOnly() && this.#needsHealth(targets)) await previewHealthGuard(this.#context, namesOf(targets), signal);
     await this.#importUnproven(signal);
     await recheck(this.#context, namesOf(targets.filter((view) => protective.has(this.#kind.method(view)))), signal);
     await this.#requireHealthy(targets, signal);
@@ -284,7 +282,8 @@ export class Runner {
   }
 
   async #requireHealthy(views: readonly PresentView[], signal: AbortSignal): Promise<void> {
-    if (this.#needsHealth(views)) await requireHealthy(this.#context, namesOf(views), signal);
+    const guard = isReadOnly() ? previewHealthGuard : requireHealthy;
+    if (this.#needsHealth(views)) await guard(this.#context, namesOf(views), signal);
   }
 
   /** Without `pauseOnFailure`, other workers follow a failure that has cost neither a machine's health nor tasks. */

@@ -1,6 +1,7 @@
 import type { Effect } from "../../../state/events.ts";
 import { retry } from "../../../util/async/retry.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
+import { inspecting } from "../../../util/read-only.ts";
 import type { HostFacts } from "../inspect/facts.ts";
 import { daemonJsonFile, serviceDropInFile, socketDropInFile, strayLinksFile, tlsGuardFile } from "../steps/paths.ts";
 import { type Fields, field, mustRunScript, runScript, type Script, type ScriptResult } from "../steps/script.ts";
@@ -159,12 +160,10 @@ async function bringUpAll(context: StepContext, application: Application, signal
   if (restarts && context.facts.swarmState && context.rolling) {
     const { daemonJson } = application;
     // Asked before tasks leave the machine for its restart.
-    if (daemonJson !== undefined)
-      await configureBy(
-        context,
-        { title: "validate the engine's new settings", text: validationScript(daemonJson) },
-        signal,
-      );
+    if (daemonJson !== undefined) {
+      const script = { title: "validate the engine's new settings", text: validationScript(daemonJson) };
+      await inspecting(() => configureBy(context, script, signal));
+    }
     await context.rolling(work, signal);
   } else await work();
   context.facts = { ...context.facts, engineActive: true };

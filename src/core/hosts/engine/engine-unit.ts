@@ -135,7 +135,10 @@ export function applicationScript(application: Application): string {
     engineFunctions,
     ...(daemonJson === undefined
       ? []
-      : [`stage ${daemonJsonFile} ${base64(daemonJson)}`, validated(`dockerd --validate --config-file ${stagedFile}`)]),
+      : [
+          `stage ${daemonJsonFile} ${base64(daemonJson)}`,
+          validated(`dockerd --validate --config-file ${stagedFile}`, `rm -f ${stagedFile}`),
+        ]),
     `mkdir -p ${folder} && chmod go-w ${folder} || exit 1`,
     ...(fit === undefined ? [] : writeLines(fitFile, fit)), // first: only an engine without our other files is fitted
     `echo pending >${appliedFile} || exit 1`,
@@ -167,15 +170,15 @@ not_started() {
 const stagedFile = `${daemonJsonFile}.beltkit-new`;
 
 /** Ends the script with what the engine says if it refuses a configuration. Engines before 23.0 cannot tell. */
-const validated = (command: string): string => `
+const validated = (command: string, onRefusal = ":"): string => `
 if ! said=$(${command} 2>&1); then
   case $said in
     *'unknown flag'*) ;;
-    *) rm -f ${stagedFile}; printf '%s\\n' "$said"; exit ${applicationFailures.configurationRefused} ;;
+    *) ${onRefusal}; printf '%s\\n' "$said"; exit ${applicationFailures.configurationRefused} ;;
   esac
 fi`;
 
-/** Asks whether the engine would accept a daemon.json. It ends like {@link applicationScript}. */
+/** Asks whether the engine would accept a daemon.json, and changes nothing. It ends like {@link applicationScript}. */
 export function validationScript(daemonJson: string): string {
   return validated(`printf %s ${base64(daemonJson)} | base64 -d | dockerd --validate --config-file /dev/stdin`);
 }
