@@ -43,7 +43,7 @@ it("a log driver with which no container starts stops at the canary, blocks the 
     expect(restart.stderr).toContain(`${stop.machine} has not been healthy since it was changed`);
     for (const command of [["bootstrap"], ["swarm", "init"], ["swarm", "join", "mg1"]]) {
       const dry = await rig.belt(...command, other, "--dry-run");
-      expect(dry.code, dry.stdout + dry.stderr).toBe((await rig.belt(...command, other)).code);
+      expect(dry.code, dry.stdout + dry.stderr).toBe((await rig.belt(...command, other, "--yes")).code);
       expect(dry.stderr).toContain(`${stop.machine} has not been healthy since it was changed`);
     }
     expect(await changed()).toBe(1);
