@@ -228,6 +228,50 @@ it("a task that fits on no other node ends as announced", async () => {
   expect(world.notes()).toMatch(/api runs 0 of 1 tasks: no suitable node.*as requested/);
 });
 
+describe("earlier crashes are no excuse", () => {
+  /** Makes the tasks of api exit after three seconds on each machine that is restarted from now on. */
+  const breakRestarted = (world, onChange = () => {}) => {
+    const earlier = world.world().ledger.length;
+    let broken = [];
+    world.watch(() => {
+      onChange();
+      const entries = world.world().ledger.slice(earlier);
+      const names = entries.flatMap((entry) => /^restart (\w+)/.exec(entry)?.[1] ?? []);
+      if (names.length === broken.length) return;
+      broken = names;
+      world.crash("api", broken, 3000);
+    });
+  };
+
+  it("if they began on a machine that the same command had changed", async () => {
+    await using world = await open([{ on: "node2", service: "api", constraints: onWorkers }]);
+    // A real scheduler gives up the nodes where a task keeps failing, so that api finds refuge on the last one.
+    const giveUp = (node) => (/node[12]/.test(node.on) ? { ...node, availability: "pause" } : node);
+    breakRestarted(world, () => {
+      const { tasks, nodes } = world.swarm();
+      const hasFailedTwice = tasks.filter(({ state }) => state === "failed").length >= 2;
+      if (
+        hasFailedTwice &&
+        world.node("node1").availability === "active" &&
+        world.world().ledger.includes("activate node2")
+      )
+        world.changeSwarm({ nodes: nodes.map(giveUp) });
+    });
+    const error = await errorOf(world.restart(["node1", "node2", "node3"]));
+    expect(world.news()).toContain("restart node3");
+    expect(error?.message ?? world.notes()).toMatch(/^tasks of api fail on node3 since it was changed/);
+  });
+
+  it("if the service has run for minutes since", async () => {
+    await using world = await open(undefined, {}, groupsOf("mg1", "node1"));
+    world.crash("api", ["node1"], 1_200_000);
+    await world.wait(3_000_000);
+    breakRestarted(world);
+    const error = await errorOf(world.restart(["node1"]));
+    expect(error?.message ?? world.notes()).toMatch(/^tasks of api fail on node1 since it was changed/);
+  });
+});
+
 describe("no command fails for", () => {
   const two = [
     { on: "node1", service: "api", constraints: onWorkers },
@@ -239,6 +283,17 @@ describe("no command fails for", () => {
     world.crash("api", ["node1", "node2", "node3"], 2000);
     await world.wait(30_000 + second * 1000);
     expect(await errorOf(world.restart(["node1", "node2", "node3"]))).toBeUndefined();
+  });
+
+  it.for([
+    [20, 0],
+    [45, 0],
+    [100, 120],
+  ])("a service that was crashing every %i s already, with a hold of %i s", async ([seconds, hold]) => {
+    await using world = await open();
+    world.crash("api", ["node1", "node2", "node3"], seconds * 1000);
+    await world.wait(3500 * (seconds + 6));
+    expect(await errorOf(world.restart(["node1", "node2", "node3"], { holdMs: hold * 1000 }))).toBeUndefined();
   });
 
   it("a service that also crashes on another machine, in a swarm that keeps no ended tasks", async () => {

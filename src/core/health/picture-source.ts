@@ -4,6 +4,7 @@ import { observedFrom } from "../observe/observe.ts";
 import type { Observed } from "../observe/observed.ts";
 import { querySwarm } from "../observe/query-swarm.ts";
 import type { Changes } from "./damage.ts";
+import { OwnCrashes } from "./own-crashes.ts";
 import { type Picture, type PictureContext, takePicture, whyUnseen } from "./picture.ts";
 
 /** How long a wait uses one answer of a cloud's balancer or a DNS service, in milliseconds: they limit their calls. */
@@ -14,6 +15,7 @@ export class PictureSource {
   readonly #context: PictureContext;
   readonly #changes: Changes;
   readonly #endings = new Map<string, Ending>();
+  readonly #ownCrashes = new OwnCrashes();
   #earlier: Picture["services"] | undefined;
 
   constructor(context: PictureContext, changes: Changes) {
@@ -45,7 +47,8 @@ export class PictureSource {
   /** A picture to compare later ones with. It gets a second try, because an election may begin between its requests. */
   async baseline(withSwarm: boolean, signal: AbortSignal): Promise<Picture> {
     const first = await this.take(withSwarm, signal);
-    return first.services.error ? await this.take(withSwarm, signal) : first;
+    const picture = first.services.error ? await this.take(withSwarm, signal) : first;
+    return { ...picture, ownCrashes: this.#ownCrashes.in(picture, this.#changes) };
   }
 
   async records(maxAgeMs: number, signal: AbortSignal): Promise<Picture["records"]> {

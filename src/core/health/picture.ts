@@ -15,6 +15,16 @@ export interface Picture {
   readonly balancer: BalancerStatus | undefined;
   /** Absent if the cluster file has none, or they were not asked for. */
   readonly records?: RecordsStatus | undefined;
+  /** By service id. Only a picture that is taken before a change has them. */
+  readonly ownCrashes?: ReadonlyMap<string, OwnCrash>;
+}
+
+/** A crash loop that the running command has not caused. */
+export interface OwnCrash {
+  /** What shows that. */
+  readonly why: string;
+  /** How long a task was seen to last after a crash, in milliseconds. */
+  readonly livedMs: number;
 }
 
 /** The DNS names of the cluster file, as the DNS service has them. */

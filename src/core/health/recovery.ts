@@ -1,11 +1,11 @@
-import { steadyMs } from "../../swarm/tasks/crash-loop.ts";
+import { steadyMs, watchMsOf } from "../../swarm/tasks/crash-loop.ts";
 import type { Lack } from "../../swarm/tasks/judge.ts";
 import { poll } from "../../util/async/wait.ts";
 import type { ClusterContext } from "../context.ts";
 import { type Changes, type Comparison, type Damage, damageText, isBroken, nodeDamage, requested } from "./damage.ts";
 import type { Picture } from "./picture.ts";
 import type { PictureSource } from "./picture-source.ts";
-import { longestMonitorMs, ServiceWatch } from "./service-damage.ts";
+import { ServiceWatch } from "./service-damage.ts";
 import type { TrafficDamage, TrafficWatch } from "./traffic-damage.ts";
 
 /** How long something may be on its way back, and how long it may keep failing once nothing else is, in milliseconds. */
@@ -54,7 +54,7 @@ export async function awaitRecovery(
   const { before, stage, holdMs = 0, changes, pictures, traffic, mentioned } = recovery;
   const isStep = stage === "step";
   const isRolling = changes.subjects.some((name) => changes.has(name, "upgrade"));
-  const services = new ServiceWatch(before, recovery.ran);
+  const services = new ServiceWatch(before, holdMs, recovery.ran);
   // The records follow the machines, and so count only at the end.
   const look = pictures.series(before, { balancer: stage !== "drained", records: stage === "end" }, signal);
   const counts = ({ excuse, finding }: Damage): boolean =>
@@ -90,8 +90,8 @@ export async function awaitRecovery(
     return last.damages.length === 0 && nowMs - wholeMs >= holdMs;
   };
   const what = (): string => damageText(last.damages) || `services must stay up for ${holdMs / 1000} s`;
-  const monitorMs = Math.max(steadyMs, ...before.services.judged.map(({ service }) => service.goal.monitorMs ?? 0));
-  const ms = recovery.ms ?? recoveryMs + holdMs + Math.max(holdMs, Math.min(monitorMs, longestMonitorMs));
+  const watchMs = Math.max(steadyMs, ...before.services.judged.map(({ service }) => watchMsOf(service.goal)));
+  const ms = recovery.ms ?? recoveryMs + holdMs + Math.max(holdMs, watchMs);
   const pauseMs = before.balancer || holdMs > 0 ? 1000 : 500;
   const everyMs = (): number => Math.min(pauseMs, ...last.damages.flatMap(({ provenInMs }) => provenInMs ?? []));
   await poll(deps, { ms, everyMs, what }, signal, isDecided);

@@ -1,15 +1,13 @@
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { crashLoopOf, steadyMs } from "../../swarm/tasks/crash-loop.ts";
+import { watchMsOf } from "../../swarm/tasks/crash-loop.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { type Judged, type Lack, lackText, slotOf } from "../../swarm/tasks/judge.ts";
 import { isOwnerUpdating } from "../../swarm/tasks/moving.ts";
 import { belt, problem, warning } from "../../util/finding.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { type Comparison, type Damage, requested, retiredNodes } from "./damage.ts";
+import { crashingIn, endedAlone } from "./own-crashes.ts";
 import type { Picture } from "./picture.ts";
-
-/** The longest `update_config.monitor` that a change waits for, in milliseconds. */
-export const longestMonitorMs = 600_000;
 
 /** A service that has lost tasks, or has new ones that have yet to stay up. */
 export interface ServiceDamage extends Damage {
@@ -19,14 +17,6 @@ export interface ServiceDamage extends Damage {
 /** How many tasks of each service ran, by its id. */
 export function runningIn({ services }: Picture): ReadonlyMap<string, number> {
   return new Map(services.judged.map(({ service, running }) => [service.id, running]));
-}
-
-/** The ids of the services that were crashing already. */
-export function crashingIn({ observed, services }: Picture): ReadonlySet<string> {
-  const nowMs = observed.leaderNowMs ?? observed.at ?? 0;
-  const isCrashing = (one: Judged): boolean =>
-    crashLoopOf(one, services.tasks.get(one.service.id) ?? [], nowMs).length > 0;
-  return new Set(services.judged.filter(isCrashing).map(({ service }) => service.id));
 }
 
 /** A service's tasks that were last seen running on down nodes whose machines run, by machine. They may well still serve. */
@@ -51,13 +41,15 @@ export class ServiceWatch {
   /** Since when each new task has been running, by the clock's `elapsed`. */
   readonly #sinceMs = new Map<string, number>();
 
-  /** @param ran how many tasks must run again, by service id. */
-  constructor(before: Picture, ran: ReadonlyMap<string, number> = runningIn(before)) {
+  /**
+   * @param holdMs how long all services must stay up.
+   * @param ran how many tasks must run again, by service id.
+   */
+  constructor(before: Picture, holdMs: number, ran: ReadonlyMap<string, number> = runningIn(before)) {
     this.#ran = ran;
     this.#before = new Map(before.services.judged.map((one) => [one.service.id, one]));
     this.#machines = new Map(before.observed.nodes?.map((node) => [node.id, machineNameOf(node)]));
-    const crashing = [...crashingIn(before)].filter((id) => !this.#isOwed(id));
-    this.#ownFaults = new Map(crashing.map((id) => [id, "it was crashing before this command"]));
+    this.#ownFaults = new Map([...crashingIn(before, holdMs)].filter(([id]) => !this.#isOwed(id)));
   }
 
   see(comparison: Comparison, elapsedMs: number): readonly ServiceDamage[] {
@@ -79,7 +71,7 @@ export class ServiceWatch {
       // A global service wants nothing of a node that is away, or that no longer fits.
       const least = !goal.isGlobal ? 0 : isStep ? had : goal.isOptional ? 0 : 1;
       const should = Math.max(least, Math.min(had, judged.desired));
-      const watchMs = Math.min(Math.max(steadyMs, goal.monitorMs ?? 0), longestMonitorMs);
+      const watchMs = watchMsOf(goal);
       const steady = running.filter((task) => oldIds.has(task.id) || this.#ageMs(task, now, elapsedMs) >= watchMs);
       const finished = [...judged.good, ...judged.unclear].filter(({ state }) => state !== "running");
       if (slotsIn([...steady, ...finished]) >= should) return [];
@@ -152,7 +144,7 @@ export class ServiceWatch {
     const alone = lost.find((task) =>
       crashed.has(task.id) ? !changes.hasDisturbed(machineOf(task)) : isDisplaced && isSuperseded(task),
     );
-    if (alone && !this.#ownFaults.has(id)) this.#ownFaults.set(id, `a task ended by itself on ${machineOf(alone)}`);
+    if (alone && !this.#ownFaults.has(id)) this.#ownFaults.set(id, endedAlone(machineOf(alone)));
     if (this.#ownFaults.has(id) && state !== "unplaced") return this.#ownFaults.get(id);
     if (changes.has(`service ${name}`)) return undefined;
     if (isOwnerUpdating(service) && this.#before.get(id)?.service.update !== "paused") return "it is being updated";

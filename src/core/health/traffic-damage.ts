@@ -10,10 +10,10 @@ import { standingIn } from "../resources/scope.ts";
 import { portsText } from "../traffic/in-service.ts";
 import { clientHost, type FoundBalancer } from "./balancer.ts";
 import type { Comparison, Damage } from "./damage.ts";
+import { crashingIn } from "./own-crashes.ts";
 import type { Picture, PictureContext } from "./picture.ts";
 import { proxyFinding } from "./proxies.ts";
 import { recordFindings } from "./records.ts";
-import { crashingIn } from "./service-damage.ts";
 
 /** How long a balancer's checks take to give up a target, in milliseconds. An edit gets twice that, since it must spread first. */
 const noticeMs = { haproxy: 5000, cloud: 15_000 };

@@ -1,9 +1,9 @@
 import { hostSpecFor } from "../../config/schema/host-settings.ts";
 import { emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
 import { damageText } from "../../core/health/damage.ts";
+import { crashingIn } from "../../core/health/own-crashes.ts";
 import { type Picture, whyUnseen } from "../../core/health/picture.ts";
 import { recoveryMs } from "../../core/health/recovery.ts";
-import { crashingIn } from "../../core/health/service-damage.ts";
 import type { ChangeVerdict } from "../../core/health/verdict.ts";
 import { verdictOf } from "../../core/health/verdict-of.ts";
 import { probeContainer } from "../../core/hosts/probe-container.ts";
@@ -239,8 +239,8 @@ function withLost({ journal }: LiveCluster, services: readonly Judged[]): Readon
 }
 
 /** The tasks that have failed since the baseline, of services that worked then. A missing image is no node's fault. */
-export function failedSince({ before, ran }: Baseline, now: Picture): readonly TaskDetails[] {
-  const crashing = crashingIn(before);
+export function failedSince({ before, ran }: Baseline, now: Picture, holdMs = 0): readonly TaskDetails[] {
+  const crashing = crashingIn(before, holdMs);
   return before.services.judged.flatMap(({ service: { id, goal }, running, desired, failures }) => {
     const had = ran.get(id) ?? 0;
     if (goal.isJob || had < desired || (crashing.has(id) && had <= running)) return [];
@@ -315,7 +315,7 @@ export async function untilConverged(
     await context.journal.record({ kind: "lacking", machine: name, tasks });
   const onPicture = async (now: Picture, lacking: readonly Lack[]): Promise<void> => {
     if (lacking.length > 0) lacks = lacking;
-    for (const task of failedSince(baseline, now)) failures.set(task.id, task);
+    for (const task of failedSince(baseline, now, holdMs)) failures.set(task.id, task);
     const here = onlyOn(changedIds, [...failures.values()]).filter((task) => task.nodeId === nodeId);
     const replicas = Map.groupBy(here, ({ serviceId, slot }) => `${serviceId} ${slot}`);
     const failing = [...replicas.values()].find(({ length }) => length >= maxFailures)?.at(-1);

@@ -1,8 +1,16 @@
-import type { TaskDetails } from "./evidence.ts";
+import type { ServiceGoal, TaskDetails } from "./evidence.ts";
 import { slotOf, type Verdict } from "./judge.ts";
 
 /** How long a new task must run before it counts as working, in milliseconds. It is Docker's default for `update_config.monitor`. */
 export const steadyMs = 5000;
+
+/** The longest `update_config.monitor` that a change waits for, in milliseconds. */
+const longestMonitorMs = 600_000;
+
+/** How long a change waits for a new task of a service to stay up, in milliseconds. */
+export function watchMsOf({ monitorMs = 0 }: ServiceGoal): number {
+  return Math.min(Math.max(steadyMs, monitorMs), longestMonitorMs);
+}
 
 /** Failures that are further apart are no loop, in milliseconds. */
 const longestPeriodMs = 3_600_000;
