@@ -12,14 +12,19 @@ export const limits = {
   alert: 180,
   /** For any command. */
   command: 360,
-  /** For a command to end after a wait that ran past that limit. */
+  /** For a command to end after a wait that ran up to that limit, or past it. */
   report: 60,
 };
 
-/** The seconds that a command gets, once, beyond its limit: it may finish a wait whose end its last line has announced. */
+/**
+ * The seconds that a command gets, once, beyond its limit. It may finish a wait whose end its last line has announced, or report the
+ * failure with which that wait has just ended.
+ */
 export function overtime(output: string): number {
-  const [, waited, most] = /still waiting \((\d+) s of at most (\d+) s\).*\n$/.exec(output)?.map(Number) ?? [];
-  return waited <= most && most <= limits.command ? most - waited + limits.report : 0;
+  const [, waited, most, failure] =
+    /still waiting \((\d+) s of at most (\d+) s\).*\n(.*: failed at .*\n)?$/.exec(output) ?? [];
+  if (!(+waited <= +most && +most <= limits.command)) return 0;
+  return (failure ? 0 : +most - +waited) + limits.report;
 }
 
 export const isRefusal = (code: number | null): boolean => code === 2 || code === 4 || code === 5;
