@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { compact } from "../../src/state/journal/compact.ts";
 import { JournalFold } from "../../src/state/journal/state.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
+import { withSwarm } from "../support/swarm/state.ts";
 import { started } from "../support/world/power.ts";
 import type { WorldMachine } from "../support/world/state.ts";
 import { volumePath } from "../support/world/storage.ts";
@@ -220,6 +221,35 @@ describe("a service with data on a stopped machine", () => {
     const restarted = await all.with((cluster) => cluster.machines.restart(names, { ...accepting, atOnce }, signal));
     expect(restarted).toMatchObject(done);
     expect(await placesOf(all, "db")).toEqual(["node2"]);
+    expect(specOf(all)).toEqual(own);
+  });
+
+  it.for([
+    ["refusal", 20, false],
+    ["refusal", 200, true],
+    ["error", 200, true],
+  ])("stays there if its tasks end with %s for %i s after its node's start", async ([kind, seconds, staysHeld]) => {
+    await using all = await open([db]);
+    const own = specOf(all);
+    await power(all, "stop", workers);
+    await power(all, "start", ["node1", "node3"]);
+    await placesOf(all, "db");
+    all.events.length = 0;
+    const [[id, { nodes }]] = Object.entries(all.world().swarms);
+    const behave = (behaviors) => all.change((now) => withSwarm(now, id, { behaviors }));
+    const why = "cannot create a swarm scoped network when swarm is not active";
+    behave([{ nodeId: nodes.find(({ on }) => on === "node2").id, [kind]: why }]);
+    const untilMs = all.world().nowMs + seconds * 1000;
+    all.watch(() => {
+      if (all.world().nowMs < untilMs) return;
+      all.watch(() => {});
+      behave([]);
+    });
+    expect(await power(all, "start", ["node2"])).toMatchObject(done);
+    expect(all.events.some(({ message }) => message?.includes("belt up removes this temporary"))).toBe(staysHeld);
+    await placesOf(all, "db");
+    expect(await placesOf(all, "db")).toEqual(["node2"]);
+    await all.up();
     expect(specOf(all)).toEqual(own);
   });
 

@@ -2,8 +2,9 @@ import { emit, type LiveCluster, machinesByName, reach } from "../../core/contex
 import { diskMountsOf } from "../../core/data/holdings.ts";
 import { nodesByMachine } from "../../core/observe/identity.ts";
 import type { Machine } from "../../providers/provider.ts";
-import type { Engine, SwarmNode, SwarmService, SwarmTask } from "../../swarm/engine.ts";
+import type { Engine, SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { awaitedMachines, machineNameOf } from "../../swarm/machine-name.ts";
+import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { type Hold, holdingSpec, keepingPrevious, releasedSpec } from "../../swarm/tasks/temporary-spec.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -83,7 +84,9 @@ export async function releaseReturned(context: LiveCluster, manager: Manager, si
   let isChanged = false;
   /** Resolves with whether nothing is left to wait for. */
   const releaseDue = async (isLate: boolean): Promise<boolean> => {
-    const [nodes, all] = await Promise.all([manager.nodes.list(signal), manager.tasks.list(undefined, signal)]);
+    // With those that have ended and await their successors: until then, the swarm lists no other task in their slots.
+    const owners = { services: held.map(({ id }) => id), wantedOnly: true };
+    const [nodes, all] = await Promise.all([manager.nodes.list(signal), manager.tasks.historyOf(owners, signal)]);
     const nodeOf = nodesByMachine(machines, nodes, new Map());
     const machineOf = new Map(machines.map((machine) => [nodeOf.get(machine.id)?.id, machine]));
     homes = nodes.map((node) => ({ node, machine: machineOf.get(node.id) }));
@@ -111,16 +114,17 @@ function isAway({ node, machine }: Home): boolean {
 
 /**
  * Whether a service's tasks stay on their nodes without the hold. After a restart the managers may still list the old task as running,
- * and would replace it anywhere, so each machine is asked too. Once it `isLate` their list is current, even if no container runs.
+ * and would replace it anywhere, so each machine is asked too. Once it `isLate` their list is current, and decides alone.
  */
 async function isBack(
   context: LiveCluster,
-  { homes, tasks, isLate }: { homes: readonly Home[]; tasks: readonly SwarmTask[]; isLate: boolean },
+  { homes, tasks, isLate }: { homes: readonly Home[]; tasks: readonly TaskDetails[]; isLate: boolean },
   signal: AbortSignal,
 ): Promise<boolean> {
   if (homes.some((home) => isAway(home) || home.node.status !== "ready")) return false;
   const byNode = Map.groupBy(tasks, ({ nodeId }) => nodeId);
   if (byNode.has("") && !homes.every(({ node }) => byNode.has(node.id))) return false;
+  if (tasks.some(({ nodeId, state }) => nodeId !== "" && state !== "running")) return false;
   for (const { node, machine } of isLate ? [] : homes) {
     const own = byNode.get(node.id);
     if (!own || !machine) continue;

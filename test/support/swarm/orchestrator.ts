@@ -13,7 +13,16 @@ import {
 } from "./state.ts";
 
 /** What containers do unless a {@link Behavior} says otherwise. */
-const usual = { startMs: 1000, stopMs: 0, runMs: 60_000, error: "", crash: "", ends: false, exitsCleanly: false };
+const usual = {
+  startMs: 1000,
+  stopMs: 0,
+  runMs: 60_000,
+  refusal: "",
+  error: "",
+  crash: "",
+  ends: false,
+  exitsCleanly: false,
+};
 
 /** The engine's defaults, in nanoseconds as in a spec. */
 const restartDelayNs = 5e9;
@@ -94,7 +103,7 @@ class Round {
   /** What a task's node does with it, and reports if it lives. */
   #report(task: Task): void {
     const { state, desired, sinceMs, nodeId } = task;
-    const { startMs, stopMs, runMs, error, crash, ends, exitsCleanly } = this.#behaviorOf(task);
+    const { startMs, stopMs, runMs, refusal, error, crash, ends, exitsCleanly } = this.#behaviorOf(task);
     if (state === "pending") {
       if (desired === "shutdown") this.#set(task, { state: "shutdown" });
     } else if (!this.#nodes.has(nodeId)) this.#set(task, { state: "orphaned" });
@@ -105,6 +114,7 @@ class Round {
         this.#set(task, { state: "shutdown" });
     } else if (task.isLost && exitsCleanly) this.#set(task, { state: "complete" });
     else if (task.isLost) this.#set(task, { state: "failed", error: "task: non-zero exit (255)" });
+    else if (state === "ready" && refusal) this.#set(task, { state: "rejected", error: refusal });
     else if (state === "ready" && desired !== "ready") this.#set(task, { state: "starting" });
     else if (state === "starting" && this.#timer.reached(sinceMs + startMs))
       this.#set(task, { state: error ? "failed" : "running", error });
@@ -131,6 +141,8 @@ class Round {
     const service = this.#services[task.serviceId];
     if (!service) this.#stop([task]);
     if (!service || (task.state === "complete" && isJob(service))) return;
+    // One that ends before its turn gets no successor until then. Source: swarmkit, restart.go, waitRestart.
+    if (hasEnded(task) && task.hold && !this.#timer.reached(task.hold.untilMs)) return;
     const node = this.#nodes.get(task.nodeId);
     const isEvicted = task.nodeId !== "" && (!node || node.status === "down" || node.availability === "drain");
     if (hasEnded(task) || (isEvicted && !isJob(service))) {

@@ -142,6 +142,8 @@ export interface Behavior {
   readonly slot?: number;
   readonly nodeId?: string;
   readonly image?: string;
+  /** Why their node rejects them as soon as it gets them, even while they wait for their turn. */
+  readonly refusal?: string;
   /** Why they fail to start. */
   readonly error?: string;
   readonly startMs?: number;
