@@ -28,6 +28,11 @@ async function open(
     node,
     swarm,
     changeSwarm: change,
+    /** Lets time pass, in the swarm too. */
+    pass: async (ms) => {
+      await world.wait(ms);
+      world.change(() => ({ nowMs: world.now() }));
+    },
     /** The service's tasks on these machines exit after a while. */
     crash: (service, names, runMs = 1000) =>
       change({
@@ -228,6 +233,29 @@ it("a task that fits on no other node ends as announced", async () => {
   expect(world.notes()).toMatch(/api runs 0 of 1 tasks: no suitable node.*as requested/);
 });
 
+/** Lets time pass until a task runs on the machine, or none does. */
+async function awaitTask(world, name, runs) {
+  const isThere = ({ nodeId, state }) => nodeId === world.node(name).id && state === "running";
+  for (let steps = 0; world.swarm().tasks.some(isThere) !== runs; steps++) {
+    expect(steps).toBeLessThan(500);
+    await world.pass(500);
+  }
+}
+
+/** A global service that runs well on node1, and keeps crashing on node2. */
+async function openWithBadNode(seconds) {
+  const tasks = ["node1", "node2"].map((on) => ({ on, service: "api", constraints: onWorkers }));
+  const world = await open(tasks, {}, groupsOf("mg1", "node[1:2]"));
+  const { spec, version } = world.swarm().services["id-api"];
+  world.changeSwarm({
+    services: { "id-api": { version, spec: { ...spec, Mode: { Global: {} } } } },
+    tasks: world.swarm().tasks.map((task) => ({ ...task, slot: 0 })),
+  });
+  world.crash("api", ["node2"], seconds * 1000);
+  await world.pass(100_000);
+  return world;
+}
+
 describe("earlier crashes are no excuse", () => {
   /** Makes the tasks of api exit after three seconds on each machine that is restarted from now on. */
   const breakRestarted = (world, onChange = () => {}) => {
@@ -270,6 +298,57 @@ describe("earlier crashes are no excuse", () => {
     const error = await errorOf(world.restart(["node1"]));
     expect(error?.message ?? world.notes()).toMatch(/^tasks of api fail on node1 since it was changed/);
   });
+
+  it.for([0, 2])("if a task that had run for long crashed seconds ago, and %i did so before it", async (earlier) => {
+    await using world = await open(undefined, {}, groupsOf("mg1", "node1"));
+    world.crash("api", ["node1"], 120_000);
+    for (let count = 0; count <= earlier; count++)
+      for (const runs of [false, true]) await awaitTask(world, "node1", runs);
+    await world.pass(3500);
+    breakRestarted(world);
+    const error = await errorOf(world.restart(["node1"]));
+    expect(error?.message ?? world.notes()).toMatch(/^tasks of api fail on node1 since it was changed/);
+  });
+
+  it("if the command has cut short the successor of a task that had run for long", async () => {
+    await using world = await open(
+      [{ on: "node2", service: "api", constraints: onWorkers }],
+      {},
+      groupsOf("mg1", "node[1:2]"),
+    );
+    const pause = (name) =>
+      world.changeSwarm({
+        nodes: world.swarm().nodes.map((node) => ({ ...node, availability: node.on === name ? "pause" : "active" })),
+      });
+    pause("node1");
+    world.crash("api", ["node2"], 120_000);
+    for (const runs of [false, true]) await awaitTask(world, "node2", runs);
+    pause("node2");
+    await awaitTask(world, "node1", true);
+    pause("");
+    breakRestarted(world);
+    const error = await errorOf(world.restart(["node1", "node2"]));
+    expect(error?.message ?? world.notes()).toMatch(/^node2 is back, but api runs 0 of 1 tasks/);
+  });
+
+  it.for([
+    [2, "runs", /^tasks of api fail on node1 since it was changed/],
+    [20, "runs", /^tasks of api fail on node1 since it was changed/],
+    [20, "is down", /api runs 0 of 1 tasks/],
+  ])("for the replicas that ran well, if another crashes every %i s and %s now", async ([seconds, state, text]) => {
+    await using world = await openWithBadNode(seconds);
+    await awaitTask(world, "node2", state === "runs");
+    const { behaviors } = world.swarm();
+    world.watch(() => {
+      if (!world.world().ledger.includes("restart node1")) return;
+      world.watch(() => {});
+      world.changeSwarm({
+        behaviors: [...behaviors, { ...behaviors[0], nodeId: world.node("node1").id, runMs: 3000 }],
+      });
+    });
+    const error = await errorOf(world.restart(["node1"]));
+    expect(error?.message ?? world.notes()).toMatch(text);
+  });
 });
 
 describe("no command fails for", () => {
@@ -294,6 +373,28 @@ describe("no command fails for", () => {
     world.crash("api", ["node1", "node2", "node3"], seconds * 1000);
     await world.wait(3500 * (seconds + 6));
     expect(await errorOf(world.restart(["node1", "node2", "node3"], { holdMs: hold * 1000 }))).toBeUndefined();
+  });
+
+  it.for([0, 2, 4, 6].flatMap((second) => [2, 20].map((seconds) => [seconds, second])))(
+    "a replica that was crashing every %i s beside one that ran well, at second %i",
+    async ([seconds, second]) => {
+      await using world = await openWithBadNode(seconds);
+      await world.wait(second * 1000);
+      for (const names of [["node1", "node2"], ["node2"], ["node1"]])
+        expect(await errorOf(world.restart(names))).toBeUndefined();
+    },
+  );
+
+  it.for([0, 15, 30, 45, 60])("replicas that were crashing with a long restart delay, at second %i", async (second) => {
+    await using world = await open(["node1", "node2"].map((on) => ({ on, service: "api", constraints: onWorkers })));
+    const { spec, version } = world.swarm().services["id-api"];
+    const TaskTemplate = { ...spec.TaskTemplate, RestartPolicy: { Condition: "any", Delay: 60e9 } };
+    world.changeSwarm({ services: { "id-api": { version, spec: { ...spec, TaskTemplate } } } });
+    world.crash("api", ["node1"], 3000);
+    await world.wait(30_000);
+    world.crash("api", ["node1", "node2", "node3"], 3000);
+    await world.wait(300_000 + second * 1000);
+    expect(await errorOf(world.restart(["node1", "node2", "node3"]))).toBeUndefined();
   });
 
   it("a service that also crashes on another machine, in a swarm that keeps no ended tasks", async () => {

@@ -27,6 +27,8 @@ export interface InWorld extends AsyncDisposable {
   change(change: (world: World) => Partial<World>): void;
   /** What took effect since this was asked last, in order. */
   news(): readonly string[];
+  /** The virtual time. The world catches up with it at the next call. */
+  now(): number;
   /** Lets virtual time pass. */
   wait(ms: number): Promise<void>;
   /** Is told of each call from now on, once it is answered. */
@@ -96,6 +98,7 @@ export async function openInWorld(
       told = ledger.length;
       return news;
     },
+    now,
     wait: (ms) => clock.sleep(ms, signal),
     watch: (told) => {
       watcher = told;

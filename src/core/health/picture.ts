@@ -23,8 +23,10 @@ export interface Picture {
 export interface OwnCrash {
   /** What shows that. */
   readonly why: string;
-  /** How long a task was seen to last after a crash, in milliseconds. */
+  /** How long its tasks were seen to last, in milliseconds. */
   readonly livedMs: number;
+  /** The replicas that were seen crashing. */
+  readonly slots: ReadonlySet<string>;
 }
 
 /** The DNS names of the cluster file, as the DNS service has them. */

@@ -37,7 +37,9 @@ export class ServiceWatch {
   readonly #before: ReadonlyMap<string, Judged>;
   readonly #machines: ReadonlyMap<string, string>;
   /** Why a service's crashes are its own, by its id. The swarm soon forgets the task that showed it. */
-  readonly #ownFaults: Map<string, string>;
+  readonly #ownFaults = new Map<string, string>();
+  /** The replicas that were crashing beside others that ran, by service id. Only those others are judged. */
+  readonly #ignored = new Map<string, ReadonlySet<string>>();
   /** Since when each new task has been running, by the clock's `elapsed`. */
   readonly #sinceMs = new Map<string, number>();
 
@@ -49,7 +51,11 @@ export class ServiceWatch {
     this.#ran = ran;
     this.#before = new Map(before.services.judged.map((one) => [one.service.id, one]));
     this.#machines = new Map(before.observed.nodes?.map((node) => [node.id, machineNameOf(node)]));
-    this.#ownFaults = new Map([...crashingIn(before, holdMs)].filter(([id]) => !this.#isOwed(id)));
+    for (const [id, { isWhole, why, slots }] of crashingIn(before, holdMs)) {
+      if (this.#isOwed(id)) continue;
+      if (isWhole) this.#ownFaults.set(id, why);
+      else this.#ignored.set(id, slots);
+    }
   }
 
   see(comparison: Comparison, elapsedMs: number): readonly ServiceDamage[] {
@@ -59,18 +65,21 @@ export class ServiceWatch {
     const isElecting = now.observed.nodes?.some(({ status }) => status === "unknown");
     return now.services.judged.flatMap((judged): readonly ServiceDamage[] => {
       const { id, name, goal } = judged.service;
-      const stranded = this.#stranded(judged, comparison);
-      const had = (this.#ran.get(id) ?? 0) + slotsIn(stranded);
+      const ignored = this.#ignored.get(id);
+      const counts = (task: TaskDetails): boolean => !ignored?.has(slotOf(task));
+      const stranded = this.#stranded(judged, comparison).filter(counts);
+      const ran = before.services.tasks.get(id)?.filter(wasUp).filter(counts) ?? [];
+      const had = (ignored ? slotsIn(ran) : (this.#ran.get(id) ?? 0)) + slotsIn(stranded);
       if (had === 0 || goal.isJob || goal.kind === "run") return [];
-      const old = [...(before.services.tasks.get(id)?.filter(wasUp) ?? []), ...stranded];
-      const running = now.services.tasks.get(id)?.filter(isUp) ?? [];
+      const old = [...ran, ...stranded];
+      const running = now.services.tasks.get(id)?.filter(isUp).filter(counts) ?? [];
       const [oldIds, runningIds] = [idsOf(old), idsOf(running)];
       const lost = old.filter((task) => !runningIds.has(task.id));
       const displaced = lost.filter(({ nodeId }) => comparison.changes.has(this.#machines.get(nodeId) ?? ""));
       const isRetired = displaced.length > 0 && displaced.every(({ nodeId }) => retired.has(nodeId));
       // A global service wants nothing of a node that is away, or that no longer fits.
       const least = !goal.isGlobal ? 0 : isStep ? had : goal.isOptional ? 0 : 1;
-      const should = Math.max(least, Math.min(had, judged.desired));
+      const should = Math.max(least, Math.min(had, judged.desired - (ignored?.size ?? 0)));
       const watchMs = watchMsOf(goal);
       const steady = running.filter((task) => oldIds.has(task.id) || this.#ageMs(task, now, elapsedMs) >= watchMs);
       const finished = [...judged.good, ...judged.unclear].filter(({ state }) => state !== "running");
@@ -89,7 +98,8 @@ export class ServiceWatch {
         ];
       }
       const known = idsOf(before.services.tasks.get(id) ?? []);
-      const isFailing = isUnplaced || judged.state === "stuck" || judged.failures.some((task) => !known.has(task.id));
+      const isFailing =
+        isUnplaced || judged.state === "stuck" || judged.failures.some((task) => counts(task) && !known.has(task.id));
       const reason = judged.desired === 0 ? "no available node meets its constraints" : judged.reason;
       const finding = problem("services.short", name, visibleLine(`${lackText([lack])}: ${reason}`), fix);
       return [{ finding, state: isFailing ? "failing" : "starting", excuse, lack }];

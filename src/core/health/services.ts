@@ -1,6 +1,6 @@
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { crashLoopOf } from "../../swarm/tasks/crash-loop.ts";
+import { crashLoopsOf } from "../../swarm/tasks/crash-loop.ts";
 import type { Ending } from "../../swarm/tasks/endings.ts";
 import { hasEnded, type Obstacle, type TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { isShort, type Judged, unclearText, whyOverrun } from "../../swarm/tasks/judge.ts";
@@ -94,8 +94,9 @@ export async function serviceFindings(
     unwell.length > 0 ? await obstaclesByService(context, { observed, unwell, tasks, nowMs }, signal) : undefined;
   const findingsFor = (one: Judged) => findingsOf(one, observed, obstacles?.get(one.service.id));
   // A task that ends with 0 and is started again is how many run a periodic job.
-  const loops = judged.map((one) =>
-    crashLoopOf(one, tasks.get(one.service.id) ?? [], nowMs).filter(({ state }) => state === "failed"),
+  const loops = judged.map(
+    (one) =>
+      crashLoopsOf(one, tasks.get(one.service.id) ?? [], nowMs)[0]?.filter(({ state }) => state === "failed") ?? [],
   );
   if (loops.every(({ length }) => length < loopFailures)) return judged.flatMap(findingsFor);
   const changeBefore = await (await import("./last-change.ts")).lastChanges(context, observed, signal);

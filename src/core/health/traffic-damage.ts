@@ -194,7 +194,10 @@ export class TrafficWatch {
     const versions = new Map(publishers(before, old).map(({ id, version }) => [id, version]));
     const owners = now.services.judged.filter(({ service }) => versions.has(service.id) || publishes(service, old));
     const [crashing, wanted] = [crashingIn(before), owners.filter(({ desired }) => desired > 0)];
-    if (wanted.length > 0 && wanted.every(({ service }) => crashing.has(service.id) || excused.has(service.name)))
+    if (
+      wanted.length > 0 &&
+      wanted.every(({ service }) => crashing.get(service.id)?.isWhole || excused.has(service.name))
+    )
       return { excuse: "its service lacks tasks" };
     if (isEdited) return {};
     if (versions.size > 0 && wanted.length === 0) return { excuse: "no task is meant to run behind it now" };

@@ -18,7 +18,7 @@ import type { ManagerApi } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { noManager } from "../../swarm/managers.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
-import { isShort, type Judged, type Lack, lackingSince, lackText } from "../../swarm/tasks/judge.ts";
+import { isShort, type Judged, type Lack, lackingSince, lackText, slotOf } from "../../swarm/tasks/judge.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { MachineName, NodeId } from "../../util/names.ts";
@@ -243,10 +243,12 @@ export function failedSince({ before, ran }: Baseline, now: Picture, holdMs = 0)
   const crashing = crashingIn(before, holdMs);
   return before.services.judged.flatMap(({ service: { id, goal }, running, desired, failures }) => {
     const had = ran.get(id) ?? 0;
-    if (goal.isJob || had < desired || (crashing.has(id) && had <= running)) return [];
+    const crash = had <= running ? crashing.get(id) : undefined;
+    if (goal.isJob || had < desired || crash?.isWhole) return [];
     const known = new Set(failures.map((task) => task.id));
+    const isNews = (task: TaskDetails): boolean => !known.has(task.id) && !crash?.slots.has(slotOf(task));
     return (now.services.tasks.get(id) ?? []).filter(
-      (task) => /failed|rejected/.test(task.state) && !known.has(task.id) && !/no such image/i.test(task.error),
+      (task) => /failed|rejected/.test(task.state) && isNews(task) && !/no such image/i.test(task.error),
     );
   });
 }

@@ -19,16 +19,16 @@ const longestPeriodMs = 3_600_000;
 const moveMs = 20_000;
 
 /**
- * The failures of a replica that keeps crashing, the oldest first; empty if none does. The loop is over once a task has
+ * The failures of each replica that keeps crashing, the oldest first, and the longest loop first. A loop is over once a task has
  * run for clearly longer than the time between two failures.
  *
  * @param nowMs by the leader's clock.
  */
-export function crashLoopOf(
+export function crashLoopsOf(
   { failures }: Pick<Verdict, "failures">,
   tasks: readonly TaskDetails[],
   nowMs: number,
-): readonly TaskDetails[] {
+): readonly (readonly TaskDetails[])[] {
   if (failures.length === 0) return [];
   const failed = new Set(failures);
   const loops = [...Map.groupBy(tasks, slotOf).values()].map((slot) => {
@@ -44,5 +44,5 @@ export function crashLoopOf(
     const hasOutlived = current.state === "running" && nowMs - current.updatedMs >= Math.max(steadyMs, 1.2 * periodMs);
     return periodMs > longestPeriodMs || isOld || hasOutlived ? [] : run;
   });
-  return loops.reduce((longest, one) => (one.length > longest.length ? one : longest), []);
+  return loops.filter((loop) => loop.length > 0).sort((a, b) => b.length - a.length);
 }

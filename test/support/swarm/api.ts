@@ -442,12 +442,13 @@ function taskBody({
   desired,
   state,
   error,
+  createdMs = 0,
   sinceMs,
   iteration,
 }: Task): RawObject {
   const ContainerStatus = state === "pending" ? undefined : { ContainerID: `container-of-${id}` };
   const Status = { State: state, Err: error, ContainerStatus, Timestamp: new Date(sinceMs).toISOString() };
-  const CreatedAt = new Date(Number(id.replace(/\D/g, ""))).toISOString(); // only their order is modeled
+  const CreatedAt = new Date(createdMs + Number(id.replace(/\D/g, ""))).toISOString(); // no two at the same time
   return {
     ID: id,
     CreatedAt,

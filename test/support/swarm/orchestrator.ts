@@ -306,7 +306,8 @@ class Round {
     const desired = hold ? "ready" : isJob(service) ? "complete" : "running";
     const task = { id, serviceId, slot, nodeId: slot === 0 ? nodeId : "", template: templateOf(service), hold };
     const run = service.iteration && { iteration: service.iteration };
-    this.#tasks.set(id, { ...task, ...run, desired, state: "pending", error: "", sinceMs: this.#timer.nowMs });
+    const { nowMs } = this.#timer;
+    this.#tasks.set(id, { ...task, ...run, desired, state: "pending", error: "", createdMs: nowMs, sinceMs: nowMs });
     this.#hasChangedTasks = true;
     return id;
   }

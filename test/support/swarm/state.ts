@@ -114,6 +114,7 @@ export interface Task {
   readonly desired: "ready" | "running" | "complete" | "shutdown";
   readonly state: "pending" | "ready" | "starting" | "running" | Ended;
   readonly error: string;
+  readonly createdMs?: number;
   /** When it got this state, or was told to stop. */
   readonly sinceMs: number;
   /** What it waits for while it is only to be `ready`: the restart delay, and the end of the tasks that it replaces. */

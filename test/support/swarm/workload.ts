@@ -58,6 +58,7 @@ export function deployed(
         desired: GlobalJob || ReplicatedJob ? "complete" : "running",
         state: !node ? "pending" : isBroken ? "starting" : "running",
         error: "",
+        createdMs: nowMs,
         sinceMs: nowMs,
       });
       if (stopMs > 0 || isBroken) behaviors.push({ serviceId, slot, stopMs, ...(isBroken && { startMs: neverMs }) });
