@@ -253,6 +253,34 @@ describe("a service with data on a stopped machine", () => {
     expect(specOf(all)).toEqual(own);
   });
 
+  it("stays there if the swarm gives it up, until it has been started again", async () => {
+    await using all = await open([db]);
+    const [[id, { nodes, services }]] = Object.entries(all.world().swarms);
+    const change = (some) => all.change((now) => withSwarm(now, id, some));
+    const { spec, version } = services["id-db"];
+    const TaskTemplate = { ...spec.TaskTemplate, RestartPolicy: { Condition: "any", MaxAttempts: 2 } };
+    const own = { ...spec, TaskTemplate };
+    const tasks = all.world().swarms[id].tasks.map((task) => ({ ...task, template: TaskTemplate }));
+    change({ services: { "id-db": { version, spec: own } }, tasks });
+    await power(all, "stop", workers);
+    await power(all, "start", ["node1", "node3"]);
+    change({ behaviors: [{ nodeId: nodes.find(({ on }) => on === "node2").id, error: "no such network" }] });
+    await power(all, "start", ["node2"]);
+    expect(await placesOf(all, "db")).toEqual([]);
+    const startMs = all.now();
+    await all.up();
+    expect(all.now() - startMs).toBeLessThan(60_000);
+    expect(all.events.findLast(({ message }) => message?.startsWith("db may start only")).message).toBe(
+      "db may start only on node2, where its data is. The swarm has given up on a task. To start the service there: belt docker service update --force db",
+    );
+    const held = all.world().services["id-db"];
+    const forced = { ...held.spec, TaskTemplate: { ...held.spec.TaskTemplate, ForceUpdate: 9 } };
+    change({ behaviors: [], services: { "id-db": { version: held.version + 1, spec: forced, update: "due" } } });
+    expect(await placesOf(all, "db")).toEqual(["node2"]);
+    await all.up();
+    expect(specOf(all).TaskTemplate).toEqual({ ...TaskTemplate, ForceUpdate: 9 });
+  });
+
   it("is released by the next command if belt was interrupted before any machine went off", async () => {
     await using all = await open([db]);
     const own = specOf(all);

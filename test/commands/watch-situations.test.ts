@@ -57,6 +57,25 @@ describe("a database whose node is away", () => {
     expect([cluster.placesOf("db"), Placement.Constraints]).toEqual([["node1"], database.constraints]);
   });
 
+  it("stays tied while one of its replicas cannot start, and the watcher leaves the lock to others", async () => {
+    await using cluster = await openWatched(growing);
+    cluster.serve("db", 2, database);
+    cluster.serve("web", 1, { cpus: 1 });
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(2);
+    cluster.changeSwarm(() => ({ behaviors: [{ serviceId: "id-db", slot: 2, error: "no such network" }] }));
+    cluster.powerOff("node1");
+    await cluster.minutes(20);
+    const isTied = () => "belt.home" in cluster.world().services["id-db"].spec.Labels;
+    expect([cluster.placesOf("db")[0], isTied()]).toEqual(["node1", true]);
+    const releases = () => cluster.ann.reports.filter((text) => text.includes("restore the original placement of db"));
+    expect(releases()).toEqual([]);
+    cluster.changeSwarm(() => ({ behaviors: [] }));
+    await cluster.minutes(3);
+    expect(isTied()).toBe(false);
+    expect(releases()).toHaveLength(1);
+  });
+
   it("is named if Docker moves it to another node, until it is constrained to stay away", async () => {
     await using cluster = await openWatched(`${manager}  workers: { role: worker, machines: "node[1:2]" }\n`);
     cluster.serve("db", 1, { volume: "pgdata" });

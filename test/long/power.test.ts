@@ -5,7 +5,8 @@ import { until } from "../support/sshd.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 const image = "localhost:1/box:1";
-const script = "echo started >> /data/starts; exec /bin/busybox sleep 7777";
+const data = "/var/lib/docker/volumes/rows/_data";
+const script = "test -e /data/locked && exit 1; echo started >> /data/starts; exec /bin/busybox sleep 7777";
 
 let rig: Rig;
 beforeAll(async () => {
@@ -37,7 +38,7 @@ async function untilTask(expected: RegExp): Promise<void> {
 /** Waits until the service has started so often on the volume of node2. */
 async function untilStarts(count: number): Promise<void> {
   const node2 = await rig.machine("node2");
-  const starts = () => node2.script("wc -l < /var/lib/docker/volumes/rows/_data/starts");
+  const starts = () => node2.script(`wc -l < ${data}/starts`);
   await until(
     async () => Number(await starts()) === count,
     () => `db has not started ${count} times on node2`,
@@ -67,6 +68,36 @@ it("brings a service back on its data although its node is the last, and removes
   await untilTask(/^node2 Running/);
   await untilStarts(3);
   await expectOwnSpec();
+
+  await docker(
+    "service",
+    "update",
+    "--detach",
+    "--restart-max-attempts",
+    "1",
+    "--health-cmd",
+    "true",
+    "--health-interval",
+    "1s",
+    "--constraint-add",
+    "node.hostname==node2",
+    "db",
+  );
+  await untilStarts(4);
+  await untilTask(/^node2 Running/);
+  await docker("service", "update", "--detach", "--constraint-rm", "node.hostname==node2", "db");
+  await (await rig.machine("node2")).script(`touch ${data}/locked`);
+  await belt("stop", "mg1", "node[1:2]", "--yes");
+  await belt("start", "mg1", "node1");
+  const started = await rig.belt("start", "node2");
+  const [, force = ""] = /To start the service there: belt (.*)/.exec(started.stdout + started.stderr) ?? [];
+  expect(force, started.stdout + started.stderr).not.toBe("");
+  await (await rig.machine("node2")).script(`rm ${data}/locked`);
+  await belt(...force.split(" "));
+  await untilStarts(5);
+  await belt("up", "--yes");
+  await untilTask(/^node2 Running/);
+  expect((await spec()).TaskTemplate.Placement.Constraints ?? []).toEqual([]);
 
   const agent = ["--name", "agent", "--mode", "global", "--mount", "type=bind,source=/srv,target=/data"];
   await docker(

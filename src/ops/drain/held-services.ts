@@ -5,6 +5,7 @@ import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { awaitedMachines, machineNameOf } from "../../swarm/machine-name.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
+import { judgeAll } from "../../swarm/tasks/judge.ts";
 import { type Hold, holdingSpec, keepingPrevious, releasedSpec } from "../../swarm/tasks/temporary-spec.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -65,7 +66,7 @@ interface Home {
 }
 
 /**
- * Releases the held services that are back on their data, and waits for those whose machines run. The others get a note. A node that
+ * Releases the held services that are back on their data, and waits for those that are on their way. The others get a note. A node that
  * the swarm no longer lists is not waited for, unless its successor gets a disk.
  *
  * @returns whether a service was changed.
@@ -81,30 +82,45 @@ export async function releaseReturned(context: LiveCluster, manager: Manager, si
     awaitedMachines(service).some(
       (name) => diskMountsOf(context.spec, name).length > 0 && !homes.some(({ node }) => machineNameOf(node) === name),
     );
+  let abandoned: readonly TaskDetails[] = [];
+  // Whoever starts such a service again expects it on its data.
+  const isGivenUp = (service: SwarmService): boolean =>
+    homesOf(service).some(({ node }) =>
+      abandoned.some((task) => task.serviceId === service.id && task.nodeId === node.id),
+    );
   let isChanged = false;
   /** Resolves with whether nothing is left to wait for. */
   const releaseDue = async (isLate: boolean): Promise<boolean> => {
-    // With those that have ended and await their successors: until then, the swarm lists no other task in their slots.
-    const owners = { services: held.map(({ id }) => id), wantedOnly: true };
+    const owners = { services: held.map(({ id }) => id) };
     const [nodes, all] = await Promise.all([manager.nodes.list(signal), manager.tasks.historyOf(owners, signal)]);
     const nodeOf = nodesByMachine(machines, nodes, new Map());
     const machineOf = new Map(machines.map((machine) => [nodeOf.get(machine.id)?.id, machine]));
     homes = nodes.map((node) => ({ node, machine: machineOf.get(node.id) }));
+    abandoned = judgeAll({ services: held, tasks: all, nodes }).flatMap(({ down, good }) =>
+      down.filter(({ mayBeLast, nodeId }) => mayBeLast && !good.some((task) => task.nodeId === nodeId)),
+    );
     const services: SwarmService[] = [];
-    for (const service of held.filter((one) => !awaitsDisk(one))) {
+    for (const service of held.filter((one) => !awaitsDisk(one) && !isGivenUp(one))) {
+      // With those that have ended and await their successors: until then, the swarm lists no other task in their slots.
       const tasks = all.filter(({ serviceId, isEnding }) => serviceId === service.id && !isEnding);
       if (await isBack(context, { homes: homesOf(service), tasks, isLate }, signal)) services.push(service);
     }
     if (await releaseServices(context, { manager, services }, signal)) isChanged = true;
     held = await listHeld();
-    return held.every((service) => awaitsDisk(service) || homesOf(service).some(isAway));
+    return held.every((service) => awaitsDisk(service) || isGivenUp(service) || homesOf(service).some(isAway));
   };
   const what = () =>
     `these services are not running on the nodes with their data yet: ${held.map(({ name }) => name).join(", ")}`;
   if (!(await poll(context.deps, { ms: returnMs, everyMs: 1000, what }, signal, () => releaseDue(false))))
     await releaseDue(true);
-  for (const service of held) emit(context, { event: "note", message: waitingText(service, homesOf(service)) });
+  for (const service of held)
+    emit(context, { event: "note", message: waitingText(service, homesOf(service), isGivenUp(service)) });
   return isChanged;
+}
+
+/** Whether a task has a node and should run there, but does not yet. */
+export function isUnderWay({ nodeId, state, isEnding }: TaskDetails): boolean {
+  return !isEnding && nodeId !== "" && state !== "running";
 }
 
 /** Whether a node takes no tasks until someone does something. */
@@ -124,7 +140,7 @@ async function isBack(
   if (homes.some((home) => isAway(home) || home.node.status !== "ready")) return false;
   const byNode = Map.groupBy(tasks, ({ nodeId }) => nodeId);
   if (byNode.has("") && !homes.every(({ node }) => byNode.has(node.id))) return false;
-  if (tasks.some(({ nodeId, state }) => nodeId !== "" && state !== "running")) return false;
+  if (tasks.some(isUnderWay)) return false;
   for (const { node, machine } of isLate ? [] : homes) {
     const own = byNode.get(node.id);
     if (!own || !machine) continue;
@@ -139,12 +155,14 @@ async function isBack(
   return true;
 }
 
-function waitingText(service: SwarmService, homes: readonly Home[]): string {
+function waitingText(service: SwarmService, homes: readonly Home[], isGivenUp: boolean): string {
   const { name } = service;
   const off = homes.flatMap(({ machine }) => (machine?.state.kind === "stopped" ? machine.name : []));
   const next =
     off.length > 0
       ? `To bring the service back: ${quoteCommand(["belt", "start", compressNames(off)])}`
-      : "Once the service runs there, belt up removes this temporary constraint";
+      : isGivenUp && !homes.some(isAway)
+        ? `The swarm has given up on a task. To start the service there: ${quoteCommand(["belt", "docker", "service", "update", "--force", name])}`
+        : "Once the service runs there, belt up removes this temporary constraint";
   return `${name} may start only on ${compressNames(awaitedMachines(service))}, where its data is. ${next}`;
 }

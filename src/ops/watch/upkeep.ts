@@ -14,7 +14,6 @@ import { underLock, type Work } from "../../core/run/under-lock.ts";
 import type { SharedRecord } from "../../core/shared/record.ts";
 import { LockHeld } from "../../state/lock/folder-lock.ts";
 import type { Outcome } from "../../state/result.ts";
-import type { SwarmService } from "../../swarm/engine.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
@@ -26,18 +25,19 @@ import { up } from "../apply/up.ts";
 import { type BackupPlace, backupsIn } from "../backup/store.ts";
 import { takeBackup } from "../backup/take-backup.ts";
 import type { Condition } from "../doctor/condition.ts";
-import { releaseReturned } from "../drain/held-services.ts";
+import { isUnderWay, releaseReturned } from "../drain/held-services.ts";
 import { closedWindow } from "../rollout/order.ts";
 import type { News } from "./alerts.ts";
 import type { Following } from "./following.ts";
 import type { Reporter } from "./reports.ts";
+import type { Workload } from "./scale.ts";
 import { type Open, SideJob, withOwn } from "./side-job.ts";
 
 /** What upkeep goes by. */
 interface Keeping {
   readonly observed: Observed;
   readonly record: SharedRecord;
-  readonly services: readonly SwarmService[];
+  readonly workload: Workload;
   readonly conditions: readonly Condition[];
   /** Whether all nodes and services are well. */
   readonly isWell: boolean;
@@ -211,11 +211,15 @@ async function locked<Result extends Outcome>(
 }
 
 /** Services that were tied to the nodes with their data get their own placement back once those take tasks again. */
-function dueRelease(context: ClusterContext, { observed, services }: Keeping): Chore | undefined {
+function dueRelease(context: ClusterContext, { observed, workload }: Keeping): Chore | undefined {
   const closed = new Set(observed.nodes?.flatMap((node) => (isOpen(node) ? [] : node.hostname)));
-  const back = services.filter(
-    ({ waitsFor, running, desired }) =>
-      waitsFor?.every((name) => !closed.has(name)) && running >= Math.min(desired, waitsFor.length),
+  // The release would wait for those under the lock.
+  const starting = new Set(workload.history.filter(isUnderWay).map(({ serviceId }) => serviceId));
+  const back = workload.services.filter(
+    ({ id, waitsFor, running, desired }) =>
+      waitsFor?.every((name) => !closed.has(name)) &&
+      running >= Math.min(desired, waitsFor.length) &&
+      !starting.has(id),
   );
   if (back.length === 0) return undefined;
   const work: Work = async ({ signal }) => {

@@ -261,7 +261,7 @@ export class Watcher implements AsyncDisposable {
       record,
       isWell,
       conditions: this.#survey.conditions,
-      services: this.#survey.workload.services,
+      workload: this.#survey.workload,
       open: () => this.#options.open(revision),
       isLastRound: this.#options.once ?? false,
     };
