@@ -18,13 +18,14 @@ export const limits = {
 
 /**
  * The seconds that a command gets, once, beyond its limit. It may finish a wait whose end its last line has announced, or report the
- * failure with which that wait has just ended.
+ * failure with which that wait has just run out.
  */
 export function overtime(output: string): number {
   const [, waited, most, failure] =
     /still waiting \((\d+) s of at most (\d+) s\).*\n(.*: failed at .*\n)?$/.exec(output) ?? [];
   if (!(+waited <= +most && +most <= limits.command)) return 0;
-  return (failure ? 0 : +most - +waited) + limits.report;
+  if (failure) return +most - +waited <= limits.report ? limits.report : 0;
+  return +most - +waited + limits.report;
 }
 
 export const isRefusal = (code: number | null): boolean => code === 2 || code === 4 || code === 5;

@@ -144,6 +144,7 @@ it.each([
   ["still waiting (304 s of at most 316 s): shop_api runs 0 of 1 tasks\n", 72],
   ["still waiting (304 s of at most 316 s): shop_api runs 0 of 1 tasks\nnode1: restarted\n", 0],
   ["still waiting (304 s of at most 316 s): shop_api runs 0 of 1 tasks\nnode2: failed at power: node2 is back\n", 60],
+  ["still waiting (8 s of at most 316 s): shop_api runs 0 of 1 tasks\nnode2: failed at power: node2 is back\n", 0],
   ["still waiting (320 s of at most 316 s): shop_api runs 0 of 1 tasks\n", 0],
   ["still waiting (8 s of at most 3600 s): node1\n", 0],
   ["still waiting (354.3 s): for node1\n", 0],
