@@ -96,6 +96,8 @@ export interface Probe {
   readonly machines: Readonly<Record<string, { readonly hostname?: string; readonly node?: string }>>;
   /** How many balancers the cluster file has, whether they exist or not. */
   readonly balancers?: number;
+  /** The machines to which a balancer gives no new connections. Clients do not notice that while another one serves. */
+  readonly withheld?: readonly string[];
   /** The managers that the cluster file names, whether they exist or not. */
   readonly managers?: readonly string[];
   /** The services that should have tasks, each with its environment and constraints. Absent if no manager answers. */
@@ -143,6 +145,7 @@ export function describeEntry(entry: Entry, { migrations, alerts }: History): st
     `${after.at} s  probe`,
     `    answers   ${list(after.answers, (names) => names.join(" ") || "NONE").join("; ")}`,
     `    machines  ${list(after.machines, ({ hostname, node }) => (hostname ? (node ?? "on") : "off")).join("; ")}`,
+    ...(after.withheld?.length ? [`    withheld  ${after.withheld.join(" ")}`] : []),
     `    rows      ${after.missingRows?.length ?? "unknown"} missing`,
     ...list(logins, JSON.stringify).map((text) => `    logins    ${text}`),
     ...troubles.map((trouble) => `    trouble   ${trouble}`),

@@ -63,12 +63,13 @@ export function outages(probe: Probe): readonly string[] {
 
 /** What keeps the cluster from being whole: every machine in service, and every client served. */
 export function defects(probe: Probe): readonly string[] {
-  const { answers, machines, balancers = 0, managers: [manager = "mg1"] = [] } = probe;
+  const { answers, machines, balancers = 0, withheld = [], managers: [manager = "mg1"] = [] } = probe;
   const names = [
     ...new Set([manager, "node1", "node2", ...["lb1", "lb2"].slice(0, balancers), ...Object.keys(machines)]),
   ];
   const isFit = (name: string) => {
     const { node = "", hostname } = machines[name] ?? {};
+    if (withheld.includes(name)) return false;
     if (name.startsWith("mg")) return /^ready \w+ (leader|reachable)/.test(node);
     if (name.startsWith("node")) return node === "ready active worker" && answers.web.includes(name);
     return hostname !== undefined;

@@ -12,7 +12,11 @@ echo "$(ls /var/lib/docker/volumes | cksum) volumes"
 cksum /run/docker.pid /etc/docker/daemon.json /etc/haproxy/beltkit.cfg /var/lib/dpkg/status \
   /root/.ssh/authorized_keys /home/*/.ssh/authorized_keys || :`;
 
-/** Asks the clients, the machines' kernel, their engines and the name server. */
+/** Prints the machines to which HAProxy gives no new connections. */
+const withheldScript = `echo show servers state | socat -t 2 - UNIX-CONNECT:/var/lib/haproxy/beltkit.sock |
+  awk '$8 == "0" { sub(/[.].*/, "", $4); print $4 }'`;
+
+/** Asks the clients, the machines' kernel, their engines, HAProxy and the name server. */
 export async function probe({ machines, clients, clusterFile, dig, now, history }): Promise<Probe> {
   const [all, { dns, groups }] = [await machines(), clusterFile()];
   const [hosts, swarm, missingRows] = await Promise.all([
@@ -55,6 +59,7 @@ export async function probe({ machines, clients, clusterFile, dig, now, history 
     answers,
     machines: Object.fromEntries(hosts.map(({ name, hostname }) => [name, { hostname, node: nodeOf(hostname) }])),
     balancers: history.world.balancers,
+    withheld: [...new Set(hosts.flatMap(({ withheld }) => withheld))],
     managers: JSON.stringify(groups.managers).match(/\bmg\d\b/g) ?? [],
     services: services && Object.fromEntries(services),
     missingRows,
@@ -73,7 +78,8 @@ export async function probe({ machines, clients, clusterFile, dig, now, history 
 async function inspect({ name, isOn, script }) {
   const [hostname, diskMiB, ...lines] = (isOn && (await unlessSilent(script(inventory)))?.trim().split("\n")) || [];
   const files = lines.map((line) => line.split(" ")).map(([sum, , file]) => [`${file} on ${name}`, sum]);
-  return { name, hostname, diskMiB, files };
+  const withheld = (hostname && isBalancer(name) && (await unlessSilent(script(withheldScript)))?.match(/\S+/g)) || [];
+  return { name, hostname, diskMiB, files, withheld };
 }
 
 async function readSwarm({ queryEngine }) {

@@ -110,6 +110,10 @@ it("misses a balancer that the cluster file has, and that was removed", () => {
   expect(defects({ ...soundHistory().entries[0].after, balancers: 2 })).toEqual(["lb2 is out of service"]);
 });
 
+it("misses a worker that serves, but gets no connections from the balancer", () => {
+  expect(defects({ ...soundHistory().entries[0].after, withheld: ["node1"] })).toEqual(["node1 is out of service"]);
+});
+
 it("misses mg1 only while the cluster file names it", () => {
   const { after } = soundHistory().entries[0];
   const { mg1: mg2, ...others } = after.machines;
