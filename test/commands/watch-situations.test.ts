@@ -308,6 +308,20 @@ describe("alerts", () => {
     },
   );
 
+  it("about a service are not put off by a manager that is away now and then", async () => {
+    await using cluster = await openWatched(small);
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(1);
+    cluster.serve("api", 1, { constraints: ["node.labels.missing==yes"] });
+    for (let round = 0; round < 3; round++) {
+      await cluster.minutes(1.25);
+      cluster.set("mg1", { isEngineOff: true });
+      await cluster.minutes(0.25);
+      cluster.set("mg1", { isEngineOff: false });
+    }
+    expect(told(cluster, /api runs 0 of 1 tasks/).map(({ state }) => state)).toEqual(["begins"]);
+  });
+
   it("about lost managers survive a restart too", async () => {
     await using cluster = await openWatched(small);
     await using first = cluster.ann.watch();

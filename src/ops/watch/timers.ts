@@ -16,6 +16,11 @@ export class Timers {
     return this.#nowMs - sinceMs;
   }
 
+  /** Lets the times of things run on that cannot be asked about in this round. */
+  carryOver(isUnseen: (key: string) => boolean): void {
+    for (const [key, sinceMs] of this.#since) if (isUnseen(key)) this.#asked.set(key, sinceMs);
+  }
+
   /** Lets the time of something begin anew. */
   forget(key: string): void {
     this.#since.delete(key);

@@ -96,6 +96,8 @@ export class Watcher implements AsyncDisposable {
   readonly #options: Watching;
   readonly #id: string;
   readonly #timers = new Timers();
+  /** For alerts. Unlike those for repairs, they run on through a round that fails, or an unsteady manager would put every alert off. */
+  readonly #alertTimers = new Timers();
   readonly #list = new MachineList();
   readonly #survey: Survey;
   readonly #reporter: Reporter;
@@ -203,7 +205,8 @@ export class Watcher implements AsyncDisposable {
       if (this.#isClusterGone || (this.#options.once && !this.#progress.isAwaiting)) return;
       const before = [clock.now(), clock.elapsed()] as const;
       await clock.sleep(everyMs.swarm, signal);
-      if (Math.max(clock.now() - before[0], clock.elapsed() - before[1]) > suspendedMs) this.#timers.reset();
+      if (Math.max(clock.now() - before[0], clock.elapsed() - before[1]) > suspendedMs)
+        for (const timers of [this.#timers, this.#alertTimers]) timers.reset();
     }
   }
 
@@ -472,6 +475,7 @@ export class Watcher implements AsyncDisposable {
 
   #currentProblems(decision: Decision, { observed, record, nowMs, busy, isOwnWork }: Round, hindrance: string): Wrong {
     const flapping = this.#flapping;
+    this.#alertTimers.advance(this.#roundMs);
     flapping.see(decision.watched, this.#roundMs, busy !== "");
     const living = livingWatchers(record, nowMs);
     // Watchers poll at different times, so each resolves only its own alerts. Machine alerts are shared: all see the same state.
@@ -494,7 +498,7 @@ export class Watcher implements AsyncDisposable {
         ...flapping.conditions,
         ...this.#upkeep.failures,
         ...this.#volumeBackups.failures(this.#context),
-        ...moves.filter(([key]) => (!busy || isOwnWork) && this.#timers.ageMs(key) >= alertAfterMs),
+        ...moves.filter(([key]) => (!busy || isOwnWork) && this.#alertTimers.ageMs(key) >= alertAfterMs),
         ...moved,
         ...unfit.conditions,
       ],
@@ -508,7 +512,7 @@ export class Watcher implements AsyncDisposable {
         ...unfit.lasting,
       ],
     };
-    return wrongIn(decision, known, this.#timers);
+    return wrongIn(decision, known, this.#alertTimers);
   }
 
   /** Records the heartbeat and the alerts, and drops outdated entries. Under an operator's lock, only urgent alerts begin. */

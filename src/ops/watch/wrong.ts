@@ -40,6 +40,9 @@ const keyedBySubject: readonly unknown[] = [
   "host.reboot-due",
 ];
 
+/** These say that a whole check could not be made. */
+const unchecked: readonly unknown[] = ["services.unknown", "balancer.unknown", "dns.unknown"];
+
 function keyOf({ name, code, subject, service, cause, fix: own, machines }: Condition): string {
   // A service keeps its alert when the cause is found.
   const fix = service && cause ? `${belt("docker service ps --no-trunc", service)}` : own;
@@ -57,6 +60,9 @@ export function wrongIn({ alerts, watched, due, lasting }: Decision, known: Know
   const alerted = health
     .filter(({ code }) => !unalerted.includes(code))
     .filter((one) => !isOfMachine(one) && (one.kind !== "unknown" || one.name === "backup"));
+  const unseen = health.filter(({ code, machines = [] }) => unchecked.includes(code) && machines.length === 0);
+  const isUnseen = (key: string): boolean => unseen.some(({ name }) => name === key.split(" ")[0]);
+  timers.carryOver(isUnseen);
   const others = alerted.map((one) => [keyOf(one), findingLine(one)] as const);
   // For clients it is one outage, whatever its cause and its machines are by now.
   const ofBalancer = alerted.filter(({ name, kind }) => name === "balancer" && kind === "problem");
@@ -80,6 +86,7 @@ export function wrongIn({ alerts, watched, due, lasting }: Decision, known: Know
     urgent: new Set([...outage, ...alerted.filter(({ name }) => name === "services").map(keyOf)]),
     lasts: (subject) =>
       subjects.has(subject) ||
+      isUnseen(subject) ||
       (outage.length > 0 && subject.startsWith("balancer ")) ||
       (areBackupsUnknown && subject.startsWith("backup ")),
   };

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { conditionOf } from "../../../src/ops/doctor/condition.ts";
 import { Timers } from "../../../src/ops/watch/timers.ts";
 import { wrongIn } from "../../../src/ops/watch/wrong.ts";
-import { belt, problem, warning } from "../../../src/util/finding.ts";
+import { belt, problem, unknown, warning } from "../../../src/util/finding.ts";
 
 /** What is wrong in rounds that are a minute apart, each with these findings. */
 function rounds(...all) {
@@ -28,6 +28,18 @@ it("a balancer's outage is alerted after two minutes and stays open, while its c
   expect([early, due].map(({ conditions }) => conditions.size)).toEqual([0, 1]);
   const [key] = due.conditions.keys();
   expect([changed.lasts(key), over.lasts(key)]).toEqual([true, false]);
+});
+
+it.for([
+  ["services", problem("services.short", "api", "api runs 0 of 1 tasks", belt("docker service ps api"))],
+  ["balancer", failing(["a"])],
+  ["dns", problem("dns.missing", "www", "www has no DNS record", belt("up"))],
+])("a round in which the state of the %s is unknown neither delays nor ends an alert", ([name, found]) => {
+  const unseen = unknown(`${name}.unknown`, name, "no answer");
+  const [, , due, unsure, over] = rounds([found], [unseen], [found], [unseen], []);
+  expect(due.conditions.size).toBe(1);
+  const [key] = due.conditions.keys();
+  expect([unsure.lasts(key), over.lasts(key)]).toEqual([true, false]);
 });
 
 it("what a rollout does to one of the balancer's machines or targets is not urgent", () => {
