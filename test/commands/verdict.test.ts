@@ -290,6 +290,20 @@ describe("earlier crashes are no excuse", () => {
     expect(error?.message ?? world.notes()).toMatch(/^tasks of api fail on node3 since it was changed/);
   });
 
+  it.for([0, 2, 4, 6, 8])("for the next command to go on, at second %i of the loop", async (second) => {
+    await using world = await open([{ on: "node1", service: "api", constraints: ["node.id==node1-id"] }]);
+    breakRestarted(world);
+    expect((await errorOf(world.restart(["node1"]))).message).toMatch(/^tasks of api fail on node1/);
+    world.watch(() => {});
+    await world.pass(second * 1000);
+    world.news();
+    expect(await errorOf(world.restart(["node2"]))).toMatchObject({ code: "guard.unhealthy" });
+    expect(world.news()).toEqual([]);
+    world.crash("api", []);
+    await awaitTask(world, "node1", true);
+    expect(await errorOf(world.restart(["node2"]))).toBeUndefined();
+  });
+
   it("if the service has run for minutes since", async () => {
     await using world = await open(undefined, {}, groupsOf("mg1", "node1"));
     world.crash("api", ["node1"], 1_200_000);

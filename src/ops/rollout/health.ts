@@ -8,13 +8,11 @@ import type { ChangeVerdict } from "../../core/health/verdict.ts";
 import { verdictOf } from "../../core/health/verdict-of.ts";
 import { probeContainer } from "../../core/hosts/probe-container.ts";
 import { runHook } from "../../core/hosts/steps/hooks.ts";
-import { judgeServices, readEvidence } from "../../core/observe/judge-services.ts";
 import { managerNow } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
-import type { ManagerApi } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { noManager } from "../../swarm/managers.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
@@ -28,6 +26,7 @@ import { visibleLine } from "../../util/text/visible.ts";
 import { changeEach, isUnfit, pausedAsUnfit, unpaused } from "../drain/move-tasks.ts";
 import { findUndoable } from "./history.ts";
 import { isRolloutUnderWay, unprovenElsewhere } from "./status.ts";
+import { areSteady } from "./steady.ts";
 
 /** How long a container may fail to run: the engine's log collector may be a task that has yet to start. */
 const containerMs = 20_000;
@@ -223,11 +222,6 @@ export async function readBaseline(
   return { verdict, before, ran: isRepair ? new Map(whole) : withLost(context, judged) };
 }
 
-async function judgeNow(context: LiveCluster, manager: ManagerApi, signal: AbortSignal): Promise<readonly Judged[]> {
-  const machines = () => observe(context, true, signal, readingDeadlineMs);
-  return await judgeServices(context, { ...(await readEvidence(manager, signal)), machines }, signal);
-}
-
 function withLost({ journal }: LiveCluster, services: readonly Judged[]): ReadonlyMap<string, number> {
   const records = [...journal.state.lacking.values()];
   return new Map(
@@ -277,11 +271,14 @@ export async function recordFailing(
 async function checkFailing(context: LiveCluster, { name }: Machine, signal: AbortSignal): Promise<void> {
   const { failing } = context.journal.state.lacking.get(name) ?? {};
   if (!failing) return;
-  const manager = await managerNow(context, signal);
-  const service = (await manager.services.list(signal)).find(({ id }) => id === failing.serviceId);
-  const tasks = await manager.tasks.list(failing.nodeId, signal);
-  if (!service || tasks.some(({ serviceId, state }) => serviceId === service.id && state === "running")) return;
-  const message = `tasks of ${service.name} failed on ${name}, and none is running there now (to test the machine again: belt restart ${name})`;
+  let service = "";
+  const areWell = ([judged]: readonly Judged[]): boolean => {
+    service = judged?.service.name ?? "";
+    return !judged || judged.good.some(({ nodeId, state }) => nodeId === failing.nodeId && state === "running");
+  };
+  const what = (): string => `the new task of ${service} has yet to stay up`;
+  if (await areSteady(context, { serviceIds: [failing.serviceId], ms: 0, what, areWell }, signal)) return;
+  const message = `tasks of ${service} failed on ${name}, and none is running there now (to test the machine again: belt restart ${name})`;
   throw new BeltError("guard.unhealthy", message);
 }
 
@@ -382,16 +379,14 @@ async function refuseUnhealthy(context: LiveCluster, unproven: readonly string[]
         hint: `Repair the machine, or correct the cluster file, then run the same command again.${back}`,
       });
   }
-  if (lacking.values().every(({ tasks }) => Object.keys(tasks).length === 0)) return;
-  const manager = await managerNow(context, signal);
+  const serviceIds = [...lacking.values()].flatMap(({ tasks }) => Object.keys(tasks));
+  if (serviceIds.length === 0) return;
   let lacks: readonly Lack[] = [];
-  const runAgain = async (): Promise<boolean> => {
-    const now = await judgeNow(context, manager, signal);
+  const areWell = (now: readonly Judged[]): boolean => {
     lacks = lackingSince(withLost(context, now), now);
     return lacks.length === 0;
   };
-  const wait = { ms: startingMs, everyMs: 1_000, what: () => lackText(lacks) };
-  if (await poll(context.deps, wait, signal, runAgain)) return;
+  if (await areSteady(context, { serviceIds, ms: startingMs, what: () => lackText(lacks), areWell }, signal)) return;
   throw new BeltError("guard.unhealthy", `${lackText(lacks)} since ${compressNames(suspects)} was changed`, {
     hint: `${wayToSee(lacks[0]?.name)}, then run the same command again. If fewer tasks are enough, scale the service.`,
   });
