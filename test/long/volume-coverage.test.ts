@@ -6,7 +6,7 @@ import path from "node:path";
 import { pipeline } from "node:stream";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { leftovers, must, on, patiently, postgres, pushPostgres, startClient } from "../support/database.ts";
-import { openRig, type Rig } from "../support/rig.ts";
+import { closeWithDisks, openRig, type Rig } from "../support/rig.ts";
 import { startS3 } from "../support/s3-server.ts";
 import { typed } from "../support/typed.ts";
 
@@ -51,7 +51,7 @@ beforeAll(async () => {
   client = await startClient(rig);
   await client.expectAllRows();
 });
-afterAll(() => rig[Symbol.asyncDispose]());
+afterAll(() => closeWithDisks(rig));
 
 it("names a bind mount without a backup, takes it once a label asks, and takes a dump without a mount", async () => {
   const create = (flags: string) =>

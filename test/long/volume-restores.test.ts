@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { parse } from "yaml";
 import { folderOf, leftovers, must, on, patiently, postgres, pushPostgres, startClient } from "../support/database.ts";
 import { databaseImages } from "../support/database-images.ts";
-import { openRig, type Rig } from "../support/rig.ts";
+import { closeWithDisks, openRig, type Rig } from "../support/rig.ts";
 
 const manual = readFileSync(path.resolve(import.meta.dirname, "../../docs/volume-backups.md"), "utf8");
 const labelsFor = (server: string) => parse(manual.split(`### ${server}`)[1].split(/```(?:yaml)?/)[1]).deploy.labels;
@@ -62,12 +62,7 @@ beforeAll(async () => {
   await pushPostgres(rig);
   for (const tar of Object.values(await databaseImages())) await must(rig, `push --input ${tar}`);
 });
-afterAll(async () => {
-  await using _ = rig;
-  await rig.belt("down", rig.name, "--yes", "--forget");
-  const { disks } = JSON.parse((await rig.belt("disk", "ls", "--json")).stdout);
-  await rig.belt("disk", "rm", ...disks.map(({ id }) => id), "--yes");
-});
+afterAll(() => closeWithDisks(rig));
 
 it("PostgreSQL gets its roles and databases back, and no acknowledged row vanishes", async () => {
   const shop = (labels = {}) => deploy("shop", { db: database("pg", labels, { SETUP_SECONDS: "9" }) }, { pg: {} });

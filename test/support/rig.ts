@@ -262,3 +262,11 @@ export function endingOf({ events }: Ended): string {
   const last = events.at(-1);
   return last?.event === "finished" ? [last.outcome, ...last.failed].join(" ") : "without an ending";
 }
+
+/** Ends a rig together with its data disks, which `belt down` keeps. */
+export async function closeWithDisks(rig: Rig): Promise<void> {
+  await using _ = rig;
+  await rig.belt("down", rig.name, "--yes", "--forget");
+  const { disks } = JSON.parse((await rig.belt("disk", "ls", "--json")).stdout);
+  await rig.belt("disk", "rm", ...disks.map(({ id }) => id), "--yes");
+}
