@@ -1,4 +1,5 @@
 import { hostSpecFor } from "../../config/schema/host-settings.ts";
+import { rolloutOf } from "../../config/types.ts";
 import { emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
 import { damageText } from "../../core/health/damage.ts";
 import { crashingIn } from "../../core/health/own-crashes.ts";
@@ -13,6 +14,7 @@ import { observe } from "../../core/observe/observe.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
+import { lastRollout } from "../../state/journal/rollouts.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { noManager } from "../../swarm/managers.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
@@ -110,7 +112,9 @@ async function faultSinceChange(
   ms = 0,
 ): Promise<BeltError | undefined> {
   if (!context.journal.state.lacking.get(machine.name)?.unhealthy) return undefined;
-  const fault = await inspecting(() => faultOn(context, machine, signal, ms));
+  const fault = await inspecting(() =>
+    faultOn(context, machine, { ms, holdMs: holdAfterFailure(context, machine.name) }, signal),
+  );
   await admitTasks(context, machine, fault, signal);
   if (!fault) await markUnhealthy(context, machine.name, false);
   return fault;
@@ -136,17 +140,23 @@ export async function admitTasks(
     emit(context, { event: "note", machine: machineNameOf(node), message: "gets no new tasks until it is repaired" });
 }
 
-/** @param ms how long a container may fail to run. */
+/** How long a task must stay up to clear a machine: a loop that was slow enough to pass less may have failed the rollout. */
+function holdAfterFailure({ journal, spec }: LiveCluster, machine: string): number {
+  const group = spec.machines.find(({ name }) => name === machine)?.group ?? "";
+  return lastRollout(journal.state.rollouts)?.options.holdMs ?? rolloutOf(spec, group).holdMs;
+}
+
+/** @param waits how long a container may fail to run, and how long a task that follows a failed one must stay up. */
 async function faultOn(
   context: LiveCluster,
   machine: Machine,
+  { ms, holdMs }: { readonly ms: number; readonly holdMs: number },
   signal: AbortSignal,
-  ms = 0,
 ): Promise<BeltError | undefined> {
   return (
     (await lastingFault(context, { machine, ms }, () => checkContainer(context, machine, signal), signal)) ??
     (await faultOf(() => checkHook(context, machine, signal), signal)) ??
-    (await faultOf(() => checkFailing(context, machine, signal), signal))
+    (await faultOf(() => checkFailing(context, machine, holdMs, signal), signal))
   );
 }
 
@@ -268,7 +278,12 @@ export async function recordFailing(
 }
 
 /** The swarm moves failing tasks elsewhere in the end, so services that are whole prove nothing about the machine. */
-async function checkFailing(context: LiveCluster, { name }: Machine, signal: AbortSignal): Promise<void> {
+async function checkFailing(
+  context: LiveCluster,
+  { name }: Machine,
+  holdMs: number,
+  signal: AbortSignal,
+): Promise<void> {
   const { failing } = context.journal.state.lacking.get(name) ?? {};
   if (!failing) return;
   let service = "";
@@ -277,7 +292,7 @@ async function checkFailing(context: LiveCluster, { name }: Machine, signal: Abo
     return !judged || judged.good.some(({ nodeId, state }) => nodeId === failing.nodeId && state === "running");
   };
   const what = (): string => `the new task of ${service} has yet to stay up`;
-  if (await areSteady(context, { serviceIds: [failing.serviceId], ms: 0, what, areWell }, signal)) return;
+  if (await areSteady(context, { serviceIds: [failing.serviceId], ms: 0, holdMs, what, areWell }, signal)) return;
   const message = `tasks of ${service} failed on ${name}, and none is running there now (to test the machine again: belt restart ${name})`;
   throw new BeltError("guard.unhealthy", message);
 }
@@ -346,11 +361,14 @@ export async function requireHealthy(
 ): Promise<void> {
   const { lacking } = context.journal.state;
   if (lacking.size === 0 || names.some((name) => lacking.has(name))) return;
-  await refuseUnhealthy(context, [], signal);
+  await refuseUnhealthy(context, { unproven: [], holdOf: (name) => holdAfterFailure(context, name) }, signal);
   for (const machine of [...lacking.keys()]) await context.journal.record({ kind: "lacking", machine, tasks: {} });
 }
 
-/** {@link requireHealthy} for a plan or a dry run: it records nothing, and is skipped while another command's rollout is under way. */
+/**
+ * {@link requireHealthy} for a plan or a dry run: it records nothing, waits for no hold, and is skipped while another command's
+ * rollout is under way.
+ */
 export async function previewHealthGuard(
   context: LiveCluster,
   names: readonly string[],
@@ -360,17 +378,27 @@ export async function previewHealthGuard(
   const suspects = [...context.journal.state.lacking.keys(), ...unproven];
   if (suspects.length === 0 || names.some((name) => suspects.includes(name))) return;
   if (await isRolloutUnderWay(context, signal)) return;
-  await inspecting(() => refuseUnhealthy(context, unproven, signal));
+  await inspecting(() => refuseUnhealthy(context, { unproven, holdOf: () => 0 }, signal));
 }
 
-/** @param unproven more machines to check than the journal names. */
-async function refuseUnhealthy(context: LiveCluster, unproven: readonly string[], signal: AbortSignal): Promise<void> {
+interface Suspicion {
+  /** More machines to check than the journal names. */
+  readonly unproven: readonly string[];
+  readonly holdOf: (machine: string) => number;
+}
+
+async function refuseUnhealthy(
+  context: LiveCluster,
+  { unproven, holdOf }: Suspicion,
+  signal: AbortSignal,
+): Promise<void> {
   const { lacking } = context.journal.state;
   const suspects = [...new Set([...lacking.keys(), ...unproven])];
   const machines = await machinesByName(context, signal);
   for (const name of suspects.filter((one) => lacking.get(one)?.unhealthy || unproven.includes(one))) {
     const machine = machines.get(name);
-    const fault = machine?.state.kind === "running" && (await faultOn(context, machine, signal));
+    const fault =
+      machine?.state.kind === "running" && (await faultOn(context, machine, { ms: 0, holdMs: holdOf(name) }, signal));
     const back = findUndoable(context.journal.state.rollouts)?.changed.includes(name)
       ? " To revert the change: belt rollout undo"
       : "";
@@ -386,7 +414,8 @@ async function refuseUnhealthy(context: LiveCluster, unproven: readonly string[]
     lacks = lackingSince(withLost(context, now), now);
     return lacks.length === 0;
   };
-  if (await areSteady(context, { serviceIds, ms: startingMs, what: () => lackText(lacks), areWell }, signal)) return;
+  const [holdMs, what] = [Math.max(...suspects.map(holdOf)), (): string => lackText(lacks)];
+  if (await areSteady(context, { serviceIds, ms: startingMs, holdMs, what, areWell }, signal)) return;
   throw new BeltError("guard.unhealthy", `${lackText(lacks)} since ${compressNames(suspects)} was changed`, {
     hint: `${wayToSee(lacks[0]?.name)}, then run the same command again. If fewer tasks are enough, scale the service.`,
   });
