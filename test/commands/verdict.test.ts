@@ -256,6 +256,24 @@ async function openWithBadNode(seconds) {
   return world;
 }
 
+/** Runs `strike` once the ledger has this entry. */
+function upon(world, entry, strike) {
+  const earlier = world.world().ledger.length;
+  world.watch(() => {
+    if (!world.world().ledger.slice(earlier).includes(entry)) return;
+    world.watch(() => {});
+    strike();
+  });
+}
+
+const bornAt = (ms) => ({ createdMs: ms - 1000, sinceMs: ms });
+
+/** Changes the task that runs on a machine. */
+function changeTask(world, name, some) {
+  const isThere = ({ nodeId, state }) => nodeId === world.node(name).id && state === "running";
+  world.changeSwarm({ tasks: world.swarm().tasks.map((task) => (isThere(task) ? { ...task, ...some } : task)) });
+}
+
 describe("earlier crashes are no excuse", () => {
   /** Makes the tasks of api exit after three seconds on each machine that is restarted from now on. */
   const breakRestarted = (world, onChange = () => {}) => {
@@ -302,6 +320,44 @@ describe("earlier crashes are no excuse", () => {
     world.crash("api", []);
     await awaitTask(world, "node1", true);
     expect(await errorOf(world.restart(["node2"]))).toBeUndefined();
+  });
+
+  it.for([
+    [20, 30],
+    [50, 60],
+  ])("for the next command to go on, if tasks last %i s and the hold was %i s", async ([seconds, hold]) => {
+    await using world = await open([{ on: "node1", service: "api", constraints: ["node.id==node1-id"] }]);
+    upon(world, "restart node1", () => world.crash("api", ["node1"], seconds * 1000));
+    expect((await errorOf(world.restart(["node1"], { holdMs: hold * 1000 }))).message).toMatch(/api/);
+    for (const runs of [false, true]) await awaitTask(world, "node1", runs);
+    world.news();
+    expect(await errorOf(world.restart(["node2"]))).toMatchObject({ code: "guard.unhealthy" });
+    expect(world.news()).toEqual([]);
+    world.crash("api", []);
+    await awaitTask(world, "node1", true);
+    expect(await errorOf(world.restart(["node2"]))).toBeUndefined();
+  });
+
+  it("for a replica that has run well for only a few seconds", async () => {
+    await using world = await openWithBadNode(2);
+    changeTask(world, "node1", bornAt(world.now() - 10_000));
+    upon(world, "restart node1", () => world.crash("api", ["node1", "node2"], 2000));
+    const error = await errorOf(world.restart(["node1"]));
+    expect(error?.message ?? world.notes()).toMatch(/^tasks of api fail on node1 since it was changed/);
+  });
+
+  it.for([
+    ["evacuate", "drain node1", /^after belt evacuate changed node1, api runs/],
+    ["restart", "restart node1", /^node1 is back, but api runs/],
+  ])("for a failed %s, if another replica crashes once meanwhile", async ([command, entry, text]) => {
+    const on = (name) => ({ on: name, service: "api", constraints: onWorkers });
+    await using world = await open([on("node1"), on("node3")]);
+    upon(world, entry, () => {
+      world.changeSwarm({ behaviors: [{ serviceId: "id-api", slot: 1, crash: exit1, runMs: 1000 }] });
+      changeTask(world, "node3", { state: "failed", error: exit1, sinceMs: world.now() });
+    });
+    const error = await errorOf(command === "restart" ? world.restart(["node1"]) : world.evacuate());
+    expect(error?.message ?? world.notes()).toMatch(text);
   });
 
   it("if the service has run for minutes since", async () => {
@@ -410,6 +466,42 @@ describe("no command fails for", () => {
     await world.wait(300_000 + second * 1000);
     expect(await errorOf(world.restart(["node1", "node2", "node3"]))).toBeUndefined();
   });
+
+  it.for([5, 60])("a service that begins to crash everywhere, with a restart delay of %i s", async (delay) => {
+    await using world = await open(["node1", "node3"].map((on) => ({ on, service: "api", constraints: onWorkers })));
+    const { spec, version } = world.swarm().services["id-api"];
+    const TaskTemplate = { ...spec.TaskTemplate, RestartPolicy: { Condition: "any", Delay: delay * 1e9 } };
+    world.changeSwarm({
+      services: { "id-api": { version, spec: { ...spec, TaskTemplate } } },
+      tasks: world.swarm().tasks.map((task) => ({ ...task, template: TaskTemplate })),
+    });
+    upon(world, "drain node1", () => {
+      world.crash("api", ["node1", "node2", "node3"]);
+      changeTask(world, "node3", { state: "failed", error: exit1, sinceMs: world.now() });
+    });
+    expect(await errorOf(world.evacuate())).toBeUndefined();
+    expect(world.notes()).toContain("a task ended by itself on node3");
+  });
+
+  it("one crash of a replica on another machine", async () => {
+    await using world = await open(["node1", "node3"].map((on) => ({ on, service: "api", constraints: onWorkers })));
+    upon(world, "drain node1", () =>
+      changeTask(world, "node3", { state: "failed", error: exit1, sinceMs: world.now() }),
+    );
+    expect(await errorOf(world.evacuate())).toBeUndefined();
+  });
+
+  it.for([...[1, 2, 4, 6, 8, 12].map((second) => [8, 0, second]), [20, 30, 17], [20, 30, 31]])(
+    "new replicas that all crash after %i s, with a hold of %i s, at second %i",
+    async ([seconds, hold, second]) => {
+      await using world = await open(["node1", "node3"].map((on) => ({ on, service: "api", constraints: onWorkers })));
+      changeTask(world, "node1", bornAt(world.now()));
+      changeTask(world, "node3", bornAt(world.now() - 3000));
+      world.crash("api", ["node1", "node2", "node3"], seconds * 1000);
+      await world.pass(second * 1000);
+      expect(await errorOf(world.restart(["node1", "node2", "node3"], { holdMs: hold * 1000 }))).toBeUndefined();
+    },
+  );
 
   it("a service that also crashes on another machine, in a swarm that keeps no ended tasks", async () => {
     await using world = await open(["node1", "node3"].map((on) => ({ on, service: "api", constraints: onWorkers })));

@@ -13,11 +13,10 @@ const marginMs = 30_000;
  * the swarm keeps only the last few tasks of a replica.
  */
 export class OwnCrashes {
-  readonly #seen = new Map<string, OwnCrash>();
-  /** The ids of the failed tasks that were seen. Each counts as it was first seen, because a later step may cut its successor short. */
-  readonly #counted = new Set<string>();
+  /** `lives` has the {@link lifeAround} each own failure, by task id. */
+  readonly #seen = new Map<string, OwnCrash & { readonly lives: ReadonlyMap<string, number> }>();
 
-  /** The own crashes of the services that are in a crash loop now, by service id. The picture must precede the next change. */
+  /** The own crashes of the services that are still crashing, by service id. The picture must precede the next change. */
   in({ observed, services }: Picture, changes: Changes): ReadonlyMap<string, OwnCrash> {
     const nowMs = leaderNow(observed);
     const machines = new Map(observed.nodes?.map((node) => [node.id, machineNameOf(node)]));
@@ -31,23 +30,28 @@ export class OwnCrashes {
       const { id } = judged.service;
       const tasks = services.tasks.get(id) ?? [];
       const loops = crashLoopsOf(judged, tasks, nowMs);
-      if (loops.length === 0) continue;
-      const own = loops.flatMap((loop) => loop.findLast(isOwn) ?? []).filter((task) => !this.#counted.has(task.id));
-      for (const task of own) this.#counted.add(task.id);
+      const own = loops.flatMap((loop) => loop.findLast(isOwn) ?? []);
       const known = this.#seen.get(id);
       const why =
         known?.why ?? (own[0] && (isFirst ? "it was crashing before this command" : endedAlone(machineOf(own[0]))));
       if (!why) continue;
-      const crash: OwnCrash = {
-        why,
-        livedMs: Math.min(
-          known?.livedMs ?? Number.POSITIVE_INFINITY,
-          ...own.map((task) => lifeAround(task, tasks, nowMs)),
-        ),
-        slots: new Set([...(known?.slots ?? []), ...loops.flat().map(slotOf)]),
-      };
+      // A successor that this command has ended shows nothing new.
+      const failed = tasks.filter((task) =>
+        known?.lives.has(task.id) ? successorOf(task, tasks)?.state === "running" : own.includes(task),
+      );
+      const lives = longest(
+        known?.lives,
+        failed.map((task) => [task.id, lifeAround(task, tasks, nowMs)]),
+      );
+      const longestMs = longest(
+        known?.longestMs,
+        judged.good.map((task) => [slotOf(task), nowMs - task.updatedMs]),
+      );
+      const slots = new Set([...(known?.slots ?? []), ...loops.flat().map(slotOf)]);
+      const crash = { why, lives, livedMs: Math.min(...lives.values()), slots, longestMs };
       this.#seen.set(id, crash);
-      found.set(id, crash);
+      // Between two crashes, a slow loop looks as if it were over.
+      if (loops.length > 0 || !slots.values().every((slot) => hasOutlasted(crash, slot))) found.set(id, crash);
     }
     return found;
   }
@@ -60,7 +64,7 @@ export function endedAlone(machine: string): string {
 
 /** Replicas that need not prove themselves after a change. */
 export interface Crashing extends OwnCrash {
-  /** Whether no other replica of the service has clearly outlasted them. */
+  /** Whether no other replica of the service is known to be sound. */
   readonly isWhole: boolean;
 }
 
@@ -71,23 +75,47 @@ export interface Crashing extends OwnCrash {
  */
 export function crashingIn({ observed, services, ownCrashes }: Picture, holdMs = 0): ReadonlyMap<string, Crashing> {
   return new Map(
-    services.judged.flatMap(({ service: { id, goal }, good }) => {
+    services.judged.flatMap(({ service: { id, goal }, good, failures }) => {
       const crash = ownCrashes?.get(id);
       if (!crash || crash.livedMs >= watchMsOf(goal) + holdMs + marginMs) return [];
-      const lasts = (task: TaskDetails): boolean =>
-        !crash.slots.has(slotOf(task)) && leaderNow(observed) - task.updatedMs >= crash.livedMs + marginMs;
+      const failed = new Set(failures.map(slotOf));
+      const lasts = (task: TaskDetails): boolean => {
+        const [slot, ageMs] = [slotOf(task), leaderNow(observed) - task.updatedMs];
+        if (crash.slots.has(slot)) return false;
+        // One that never failed has shown all that is asked of its successor.
+        const isProven = !failed.has(slot) && ageMs >= Math.max(watchMsOf(goal), holdMs);
+        return isProven || hasOutlasted(crash, slot);
+      };
       return [[id, { ...crash, isWhole: !good.some(lasts) }]];
     }),
   );
+}
+
+function hasOutlasted({ longestMs, livedMs }: OwnCrash, slot: string): boolean {
+  return (longestMs.get(slot) ?? 0) >= livedMs + marginMs;
+}
+
+/** The longest time seen for each key: a later step may cut a task short. */
+function longest(
+  earlier: ReadonlyMap<string, number> | undefined,
+  now: readonly (readonly [string, number])[],
+): ReadonlyMap<string, number> {
+  const all = new Map(earlier);
+  for (const [key, ms] of now) all.set(key, Math.max(ms, all.get(key) ?? 0));
+  return all;
 }
 
 function leaderNow({ leaderNowMs, at }: Picture["observed"]): number {
   return leaderNowMs ?? at ?? 0;
 }
 
+function successorOf(task: TaskDetails, tasks: readonly TaskDetails[]): TaskDetails | undefined {
+  return tasks.slice(tasks.indexOf(task) + 1).find((one) => slotOf(one) === slotOf(task));
+}
+
 /** How long a failed task or its successor has run, whichever is longer, in milliseconds. 0 while the replica is still down. */
 function lifeAround(failed: TaskDetails, tasks: readonly TaskDetails[], nowMs: number): number {
-  const next = tasks.slice(tasks.indexOf(failed) + 1).find((task) => slotOf(task) === slotOf(failed));
+  const next = successorOf(failed, tasks);
   if (next?.state !== "running") return next?.isEnding ? next.updatedMs - failed.updatedMs : 0;
   // The swarm forgets when an ended task began to run, so it is taken to have been as slow to start as its successor.
   const ranMs = failed.updatedMs - failed.atMs - (next.updatedMs - next.atMs);

@@ -27,6 +27,8 @@ export interface OwnCrash {
   readonly livedMs: number;
   /** The replicas that were seen crashing. */
   readonly slots: ReadonlySet<string>;
+  /** How long each replica was seen to run, in milliseconds. */
+  readonly longestMs: ReadonlyMap<string, number>;
 }
 
 /** The DNS names of the cluster file, as the DNS service has them. */

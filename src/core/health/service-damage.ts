@@ -1,17 +1,32 @@
 import { machineNameOf } from "../../swarm/machine-name.ts";
+import { TaskAges } from "../../swarm/tasks/ages.ts";
 import { watchMsOf } from "../../swarm/tasks/crash-loop.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { type Judged, type Lack, lackText, slotOf } from "../../swarm/tasks/judge.ts";
 import { isOwnerUpdating } from "../../swarm/tasks/moving.ts";
 import { belt, problem, warning } from "../../util/finding.ts";
 import { visibleLine } from "../../util/text/visible.ts";
-import { type Comparison, type Damage, requested, retiredNodes } from "./damage.ts";
+import { type Comparison, type Damage, isBroken, requested, retiredNodes } from "./damage.ts";
+import { LoneCrash } from "./lone-crash.ts";
 import { crashingIn, endedAlone } from "./own-crashes.ts";
 import type { Picture } from "./picture.ts";
 
 /** A service that has lost tasks, or has new ones that have yet to stay up. */
 export interface ServiceDamage extends Damage {
   readonly lack: Lack;
+}
+
+interface Loss {
+  readonly damage: ServiceDamage;
+  readonly lost: readonly TaskDetails[];
+}
+
+/** What all services of one comparison share. */
+interface Look extends Comparison {
+  readonly retired: ReadonlySet<string>;
+  readonly wasUp: (task: TaskDetails) => boolean;
+  readonly isUp: (task: TaskDetails) => boolean;
+  readonly ageMs: (task: TaskDetails) => number;
 }
 
 /** How many tasks of each service ran, by its id. */
@@ -40,8 +55,8 @@ export class ServiceWatch {
   readonly #ownFaults = new Map<string, string>();
   /** The replicas that were crashing beside others that ran, by service id. Only those others are judged. */
   readonly #ignored = new Map<string, ReadonlySet<string>>();
-  /** Since when each new task has been running, by the clock's `elapsed`. */
-  readonly #sinceMs = new Map<string, number>();
+  readonly #lone = new Map<string, LoneCrash>();
+  readonly #ages = new TaskAges();
 
   /**
    * @param holdMs how long all services must stay up.
@@ -60,50 +75,77 @@ export class ServiceWatch {
 
   see(comparison: Comparison, elapsedMs: number): readonly ServiceDamage[] {
     const { before, now, isStep } = comparison;
-    const retired = isStep ? new Set() : retiredNodes(comparison);
-    const [wasUp, isUp] = [upIn(before), upIn(now)];
-    const isElecting = now.observed.nodes?.some(({ status }) => status === "unknown");
-    return now.services.judged.flatMap((judged): readonly ServiceDamage[] => {
-      const { id, name, goal } = judged.service;
-      const ignored = this.#ignored.get(id);
-      const counts = (task: TaskDetails): boolean => !ignored?.has(slotOf(task));
-      const stranded = this.#stranded(judged, comparison).filter(counts);
-      const ran = before.services.tasks.get(id)?.filter(wasUp).filter(counts) ?? [];
-      const had = (ignored ? slotsIn(ran) : (this.#ran.get(id) ?? 0)) + slotsIn(stranded);
-      if (had === 0 || goal.isJob || goal.kind === "run") return [];
-      const old = [...ran, ...stranded];
-      const running = now.services.tasks.get(id)?.filter(isUp).filter(counts) ?? [];
-      const [oldIds, runningIds] = [idsOf(old), idsOf(running)];
-      const lost = old.filter((task) => !runningIds.has(task.id));
-      const displaced = lost.filter(({ nodeId }) => comparison.changes.has(this.#machines.get(nodeId) ?? ""));
-      const isRetired = displaced.length > 0 && displaced.every(({ nodeId }) => retired.has(nodeId));
-      // A global service wants nothing of a node that is away, or that no longer fits.
-      const least = !goal.isGlobal ? 0 : isStep ? had : goal.isOptional ? 0 : 1;
-      const should = Math.max(least, Math.min(had, judged.desired - (ignored?.size ?? 0)));
-      const watchMs = watchMsOf(goal);
-      const steady = running.filter((task) => oldIds.has(task.id) || this.#ageMs(task, now, elapsedMs) >= watchMs);
-      const finished = [...judged.good, ...judged.unclear].filter(({ state }) => state !== "running");
-      if (slotsIn([...steady, ...finished]) >= should) return [];
+    const look: Look = {
+      ...comparison,
+      retired: isStep ? new Set() : retiredNodes(comparison),
+      wasUp: upIn(before),
+      isUp: upIn(now),
+      ageMs: (task) => this.#ages.of(task, now.observed.leaderNowMs, elapsedMs),
+    };
+    return now.services.judged.flatMap((judged) => this.#damage(judged, look) ?? []);
+  }
 
-      const lack = { id, name, running: slotsIn(running), should };
-      const isUnplaced = judged.state === "unplaced" && !isElecting;
-      const excuse = isUnplaced && isRetired ? requested : this.#excuse(judged, lost, comparison);
-      const fix = belt("ps", name);
-      if (slotsIn([...running, ...finished]) >= should) {
-        const message = `the new tasks of ${name} have not stayed up for ${watchMs / 1000} s`;
-        const agesMs = running.flatMap((task) => (oldIds.has(task.id) ? [] : this.#ageMs(task, now, elapsedMs)));
-        const provenInMs = watchMs - Math.min(...agesMs);
-        return [
-          { finding: warning("services.short", name, message, fix), state: "unproven", provenInMs, excuse, lack },
-        ];
-      }
-      const known = idsOf(before.services.tasks.get(id) ?? []);
-      const isFailing =
-        isUnplaced || judged.state === "stuck" || judged.failures.some((task) => counts(task) && !known.has(task.id));
-      const reason = judged.desired === 0 ? "no available node meets its constraints" : judged.reason;
-      const finding = problem("services.short", name, visibleLine(`${lackText([lack])}: ${reason}`), fix);
-      return [{ finding, state: isFailing ? "failing" : "starting", excuse, lack }];
-    });
+  #damage(judged: Judged, look: Look): ServiceDamage | undefined {
+    const { id, goal } = judged.service;
+    const ignored = this.#ignored.get(id);
+    const loss = this.#loss(judged, ignored, look);
+    if (!loss) return undefined;
+    const { damage, lost } = loss;
+    if (damage.excuse || this.#isOwed(id)) return damage;
+    const lone = this.#followCrashes(judged, lost, look);
+    if (judged.state === "unplaced" || !(lone || this.#ownFaults.has(id)))
+      return { ...damage, excuse: this.#excuse(judged, lost, look) };
+    if (!lone) return { ...damage, excuse: this.#ownFaults.get(id) };
+
+    const others = this.#loss(judged, new Set([slotOf(lone.task)]), look);
+    if (!others) return { ...damage, excuse: endedAlone(this.#machineOf(lone.task)) };
+    const excuse = this.#excuse(judged, lost, look);
+    if (!isBroken(others.damage)) return { ...others.damage, excuse };
+    // Whether the service crashes everywhere is open until that replica has stayed up again.
+    const next = lone.currentIn(look.now.services.tasks.get(id) ?? []);
+    const isBack = next && look.isUp(next) && look.ageMs(next) >= watchMsOf(goal);
+    return { ...damage, state: isBack ? damage.state : "starting", excuse };
+  }
+
+  /** What a service lacks, with the tasks that ran before and have ended. @param ignored the replicas that do not count. */
+  #loss(judged: Judged, ignored: ReadonlySet<string> | undefined, look: Look): Loss | undefined {
+    const { before, now, changes, isStep, retired, wasUp, isUp, ageMs } = look;
+    const { id, name, goal } = judged.service;
+    const counts = (task: TaskDetails): boolean => !ignored?.has(slotOf(task));
+    const stranded = this.#stranded(judged, look).filter(counts);
+    const ran = before.services.tasks.get(id)?.filter(wasUp).filter(counts) ?? [];
+    const had = (ignored ? slotsIn(ran) : (this.#ran.get(id) ?? 0)) + slotsIn(stranded);
+    if (had === 0 || goal.isJob || goal.kind === "run") return undefined;
+    const old = [...ran, ...stranded];
+    const running = now.services.tasks.get(id)?.filter(isUp).filter(counts) ?? [];
+    const [oldIds, runningIds] = [idsOf(old), idsOf(running)];
+    const lost = old.filter((task) => !runningIds.has(task.id));
+    // A global service wants nothing of a node that is away, or that no longer fits.
+    const least = !goal.isGlobal ? 0 : isStep ? had : goal.isOptional ? 0 : 1;
+    const should = Math.max(least, Math.min(had, judged.desired - (ignored?.size ?? 0)));
+    const watchMs = watchMsOf(goal);
+    const steady = running.filter((task) => oldIds.has(task.id) || ageMs(task) >= watchMs);
+    const finished = [...judged.good, ...judged.unclear].filter(({ state }) => state !== "running");
+    if (slotsIn([...steady, ...finished]) >= should) return undefined;
+
+    const lack = { id, name, running: slotsIn(running), should };
+    const displaced = lost.filter((task) => changes.has(this.#machineOf(task)));
+    const isRetired = displaced.length > 0 && displaced.every(({ nodeId }) => retired.has(nodeId));
+    const isUnplaced = judged.state === "unplaced" && !now.observed.nodes?.some(({ status }) => status === "unknown");
+    const excuse = isUnplaced && isRetired ? requested : undefined;
+    const fix = belt("ps", name);
+    if (slotsIn([...running, ...finished]) >= should) {
+      const message = `the new tasks of ${name} have not stayed up for ${watchMs / 1000} s`;
+      const provenInMs = watchMs - Math.min(...running.flatMap((task) => (oldIds.has(task.id) ? [] : ageMs(task))));
+      const finding = warning("services.short", name, message, fix);
+      return { damage: { finding, state: "unproven", provenInMs, excuse, lack }, lost };
+    }
+    const known = idsOf(before.services.tasks.get(id) ?? []);
+    const isFailing =
+      isUnplaced || judged.state === "stuck" || judged.failures.some((task) => counts(task) && !known.has(task.id));
+    const reason = judged.desired === 0 ? "no available node meets its constraints" : judged.reason;
+    const finding = problem("services.short", name, visibleLine(`${lackText([lack])}: ${reason}`), fix);
+    return { damage: { finding, state: isFailing ? "failing" : "starting", excuse, lack }, lost };
   }
 
   /**
@@ -125,40 +167,51 @@ export class ServiceWatch {
     return (this.#ran.get(id) ?? 0) > (this.#before.get(id)?.running ?? 0);
   }
 
-  /** The leader's timestamps count the time in which the command was busy with other work. */
-  #ageMs({ id, updatedMs }: TaskDetails, { observed: { leaderNowMs } }: Picture, elapsedMs: number): number {
-    const stampedMs = leaderNowMs && updatedMs ? leaderNowMs - updatedMs : 0;
-    const sinceMs = Math.min(this.#sinceMs.get(id) ?? elapsedMs, elapsedMs - stampedMs);
-    this.#sinceMs.set(id, sinceMs);
-    return elapsedMs - sinceMs;
+  /** The machine of a task's node; empty if that is none of the first picture. */
+  #machineOf({ nodeId }: TaskDetails): string {
+    return this.#machines.get(nodeId) ?? "";
   }
 
-  /** Why the command is not to blame, given the tasks that ran before it and have ended. */
-  #excuse(
-    { service, failures, state }: Judged,
+  /** Notes the tasks that have ended by themselves. Returns the only one, unless the whole service is at fault. */
+  #followCrashes(
+    { service: { id }, failures }: Judged,
     lost: readonly TaskDetails[],
     { changes, now }: Comparison,
-  ): string | undefined {
-    const { id, name } = service;
-    if (this.#isOwed(id)) return undefined;
-    const machineOf = ({ nodeId }: TaskDetails): string => this.#machines.get(nodeId) ?? "";
-    const crashed = idsOf(failures.filter((task) => task.state !== "rejected"));
-    const isDisplaced = lost.some((task) => changes.has(machineOf(task)));
+  ): LoneCrash | undefined {
+    if (this.#ownFaults.has(id)) return undefined;
     const listed = now.services.tasks.get(id) ?? [];
+    const crashed = idsOf(failures.filter((task) => task.state !== "rejected"));
+    const isChanged = (task: TaskDetails): boolean => changes.has(this.#machineOf(task));
+    const isUndisturbed = (task: TaskDetails): boolean =>
+      this.#machines.has(task.nodeId) && !changes.hasDisturbed(this.#machineOf(task));
     // With a short task history, only its successor in the same slot shows that a task has ended.
     const isSuperseded = (task: TaskDetails): boolean =>
       [0, 1].includes(now.observed.swarm?.taskHistory ?? -1) &&
-      !changes.has(machineOf(task)) &&
+      !isChanged(task) &&
       !listed.some((one) => one.id === task.id) &&
       listed.some((one) => slotOf(one) === slotOf(task));
-    const alone = lost.find((task) =>
-      crashed.has(task.id) ? !changes.hasDisturbed(machineOf(task)) : isDisplaced && isSuperseded(task),
+    const isDisplaced = lost.some(isChanged);
+    const ended = lost.filter((task) =>
+      crashed.has(task.id) ? isUndisturbed(task) : isDisplaced && isSuperseded(task),
     );
-    if (alone && !this.#ownFaults.has(id)) this.#ownFaults.set(id, endedAlone(machineOf(alone)));
-    if (this.#ownFaults.has(id) && state !== "unplaced") return this.#ownFaults.get(id);
-    if (changes.has(`service ${name}`)) return undefined;
-    if (isOwnerUpdating(service) && this.#before.get(id)?.service.update !== "paused") return "it is being updated";
-    return isDisplaced ? undefined : "its machines were not changed";
+    const lone = this.#lone.get(id) ?? (ended[0] && new LoneCrash(ended[0]));
+    if (!lone) return undefined;
+    this.#lone.set(id, lone);
+    const isOneOfMany =
+      this.#ignored.has(id) ||
+      ended.some((task) => task.id !== lone.task.id) ||
+      lone.followsOneOf(failures.filter(isUndisturbed));
+    if (!isOneOfMany && !lone.hasRecurred(listed, isUndisturbed)) return lone;
+    this.#ownFaults.set(id, endedAlone(this.#machineOf(lone.task)));
+    return undefined;
+  }
+
+  /** Why the command is not to blame, apart from crashes, given the tasks that ran before it and have ended. */
+  #excuse({ service }: Judged, lost: readonly TaskDetails[], { changes }: Comparison): string | undefined {
+    if (changes.has(`service ${service.name}`)) return undefined;
+    if (isOwnerUpdating(service) && this.#before.get(service.id)?.service.update !== "paused")
+      return "it is being updated";
+    return lost.some((task) => changes.has(this.#machineOf(task))) ? undefined : "its machines were not changed";
   }
 }
 
