@@ -25,3 +25,42 @@ it("promotes a worker although the manager that it joined through is off", async
   expect(await worker.script("iptables-save -t nat")).not.toContain("BELTKIT-FORMER");
   expect(await worker.script(`ss -Htn state established dst ${at}`)).toBe("");
 });
+
+it("finds the promoted workers after the file's only manager has left, also if they are off or have no majority", async () => {
+  await using rig = await openRig(
+    "promoted",
+    `swarm: { autolock: true }
+groups:
+  managers: { role: manager, machines: mg1 }
+  workers: { role: worker, machines: "node[1:2]" }
+`,
+  );
+  const succeeds = async (...words) => {
+    const { code, stderr } = await rig.belt(...words, "--yes");
+    expect(code, `${words.join(" ")}: ${stderr}`).toBe(0);
+  };
+  const managers = async () =>
+    (await (await rig.machine("node2")).script("docker node ls -f role=manager --format '{{.Hostname}}'"))
+      .split(/\s+/)
+      .filter(Boolean);
+  await succeeds("up");
+  const swarmId = () => rig.machine("node2").then((one) => one.script("docker info --format '{{.Swarm.Cluster.ID}}'"));
+  await succeeds("swarm", "promote", "node2");
+  const first = await swarmId();
+  await succeeds("swarm", "leave", "mg1");
+  expect((await rig.list()).find(({ name }) => name === "node1").node.status).toBe("ready");
+
+  await (await rig.machine("node2")).kill();
+  await succeeds("recover", "--steady", "0");
+  expect(await managers()).toContain("mg1");
+
+  await succeeds("swarm", "promote", "node[1:2]");
+  await succeeds("swarm", "leave", "mg1");
+  await (await rig.machine("node1")).script("docker swarm leave --force");
+  await succeeds("recover", "--steady", "0");
+  expect(await managers()).toContain("mg1");
+  expect(await swarmId()).toBe(first);
+
+  await succeeds("up");
+  await succeeds("status", "--check");
+});

@@ -63,7 +63,7 @@ const election = { ms: 20_000, everyMs: 500, what: "no manager has answered for 
 
 /**
  * Asks all managers of the file for the swarm's nodes in parallel. If none of them runs, every machine is asked. If they turn out to
- * be workers, the managers that they know are asked: the file may be ahead of the swarm.
+ * be workers, the managers that they know are asked: the file may be ahead of the swarm. If they know of none, its workers are asked.
  *
  * @param deadlineMs the deadline for each machine, for commands that only read. By default, it waits longer, including for an
  *   election.
@@ -106,6 +106,7 @@ interface Probe {
   report?: Report;
   /** `outdated`: it only has the swarm from before it was rebuilt. */
   fault?: "leaderless" | "outdated";
+  isForeign?: boolean;
   error?: unknown;
 }
 
@@ -115,6 +116,8 @@ interface Query {
   readonly deadlineMs: number;
   readonly rebuilt: Rebuilt | undefined;
   readonly probes: Probe[];
+  /** Set if only a manager of this swarm may report. */
+  readonly swarmId?: string;
 }
 
 async function queryOnce(
@@ -134,8 +137,7 @@ async function queryOnce(
   const query: Query = { context, deadlineMs, rebuilt, probes: [] };
   let report = await queryAll(query, candidates, signal);
   if (!report) {
-    const known = query.probes.flatMap(({ local }) => (isWorker(local) ? local.managers.map(hostIn) : []));
-    const isKnown = (one: Machine) => known.some((at) => at === one.privateAddress || at === one.publicAddress);
+    const isKnown = knownTo(query.probes);
     // New managers know nobody yet, and those that they are to replace are no longer in the file.
     const areNew = query.probes.every(({ local }) => local?.state === "inactive") && context.journal.state.swarmId;
     const listed = new Set([...context.spec.machines, ...(context.spec.extras ?? [])].map(({ name }) => name));
@@ -143,6 +145,7 @@ async function queryOnce(
     const others = running.filter((machine) => !candidates.includes(machine) && mayManage(machine));
     report = await queryAll(query, others, signal);
   }
+  report ??= await queryPromoted(query, running, signal);
   if (report) {
     report = await newestBeside(query, report, running, signal);
     context.keyring.swarm = report.swarm;
@@ -162,8 +165,41 @@ async function queryOnce(
   return { kind: "none", why, trouble };
 }
 
-/** How many machines are asked whether they have a restored swarm, and for how long, in milliseconds. */
+/** How many more machines are asked whether they have a restored swarm, or were promoted, and for how long, in milliseconds. */
 const rivals = { most: 7, ms: 2000 };
+
+/** Tells the machines that these workers take for managers. */
+function knownTo(probes: readonly Probe[]): (machine: Machine) => boolean {
+  const known = probes.flatMap(({ local }) => (isWorker(local) ? local.managers.map(hostIn) : []));
+  return (one) => known.some((at) => at === one.privateAddress || at === one.publicAddress);
+}
+
+/** Whether a machine has shown that it is a manager, even if it cannot report. */
+function isManaging({ local, fault }: Probe): boolean {
+  return fault !== undefined || local?.isManager === true || local?.state === "locked";
+}
+
+/** Looks for managers among the file's workers: they may have been promoted, and be the only ones left. A few know them all. */
+async function queryPromoted(
+  query: Query,
+  running: readonly Machine[],
+  signal: AbortSignal,
+): Promise<Report | undefined> {
+  const { context, probes } = query;
+  const { swarmId } = context.journal.state;
+  // A key that the managers refuse would only earn more failed logins.
+  if (!swarmId || probes.some((one) => isManaging(one) || isBeltError(one.error, "ssh.auth-refused"))) return undefined;
+  const names = new Set(context.spec.machines.flatMap(({ name, role }) => (role === "worker" ? name : [])));
+  const workers = running.filter((one) => names.has(one.name) && !probes.some(({ machine }) => machine === one));
+  // If nothing has answered, the network may be down.
+  const deadlineMs = Math.min(query.deadlineMs, probes.some(({ local }) => local) ? readingDeadlineMs : rivals.ms);
+  const aside: Query = { ...query, deadlineMs, swarmId, probes: [] };
+  const report =
+    (await queryAll(aside, workers.slice(0, rivals.most), signal)) ??
+    (await queryAll(aside, workers.slice(rivals.most).filter(knownTo(aside.probes)), signal));
+  probes.push(...aside.probes.filter((one) => isManaging(one) && !one.isForeign));
+  return report;
+}
 
 /**
  * The report of the swarm that was rebuilt last. Managers that another folder gave up in a restore confirm one another, but have lost
@@ -236,7 +272,8 @@ function isMajority(count: number, all: number): boolean {
 }
 
 /** Asks one machine, and notes in its probe what comes of it. */
-async function queryOne({ context, deadlineMs, rebuilt }: Query, probe: Probe, signal: AbortSignal): Promise<void> {
+async function queryOne(query: Query, probe: Probe, signal: AbortSignal): Promise<void> {
+  const { context, deadlineMs, rebuilt } = query;
   const { machine } = probe;
   const { clock } = context.deps;
   const answered = new AbortController();
@@ -283,6 +320,8 @@ async function queryOne({ context, deadlineMs, rebuilt }: Query, probe: Probe, s
       if (isBeltError(error, "swarm.no-leader")) probe.fault = "leaderless";
       throw error;
     });
+    probe.isForeign = swarm.id !== (query.swarmId ?? swarm.id);
+    if (probe.isForeign) throw noLeader(`${machine.name} manages another swarm`);
     // Managers that were lost when the swarm was rebuilt can be the majority of the former one, and would speak for that.
     if (rebuilt && (swarm.labels[rebuiltLabel] ?? "") < rebuilt.mark) probe.fault = "outdated";
     else if (!reachesMajority(nodes)) probe.fault = "leaderless";

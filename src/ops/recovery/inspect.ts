@@ -23,6 +23,7 @@ import { fieldsOf } from "../../util/text/protobuf.ts";
 import { restartFailed } from "../doctor/ladder/symptoms.ts";
 import { expiredAs } from "../membership/expired.ts";
 import { isSurvivor, type ManagerProbe, type Membership, type RaftPosition } from "./plan.ts";
+import { promotedWorkers } from "./promoted.ts";
 
 /** How long a machine may take to answer before it counts as hanging, and may be restarted: some are only busy. */
 const silentMs = 60_000;
@@ -31,14 +32,17 @@ const silence = ["timeout", "ssh.unreachable", "ssh.closed", "ssh.deadline"] as 
 /** How many machines are asked at a time. */
 const atOnce = 16;
 
-/** The managers of a swarm without a leader: those that the answering ones list, else those of the file. */
+/** The managers of a swarm without a leader: those that the answering ones list, else those of the file and its promoted workers. */
 export async function inspectManagers(
   context: LiveCluster,
   machines: ReadonlyMap<string, Machine>,
   signal: AbortSignal,
 ): Promise<readonly ManagerProbe[]> {
-  const named = context.spec.machines.filter(({ role }) => role === "manager").map(({ name }) => name);
-  const probes = await inspectAll(context, machines, named, signal);
+  const ofFile = context.spec.machines.filter(({ role }) => role === "manager").map(({ name }) => name);
+  const first = await inspectAll(context, machines, ofFile, signal);
+  const promoted = first.some(mayTellOfOthers) ? [] : await promotedWorkers(context, machines, signal);
+  const named = [...ofFile, ...promoted];
+  const probes = [...first, ...(await inspectAll(context, machines, promoted, signal))];
   const listed = new Set(probes.flatMap(({ swarm }) => (swarm?.isManager ? swarm.managers.map(hostIn) : [])));
   if (listed.size === 0)
     return probes.some(({ isExpired }) => isExpired) ? await withLogs(context, probes, signal) : probes;
@@ -55,6 +59,11 @@ export async function inspectManagers(
     [...members, ...unknown.map((address, index) => rest[index] ?? unmanaged(address))],
     signal,
   );
+}
+
+/** Whether a manager knows who the others are, or will once it is started. One that lets nobody in ends the recovery anyway. */
+function mayTellOfOthers(probe: ManagerProbe): boolean {
+  return isSurvivor(probe) || probe.machine?.state.kind === "stopped" || probe.refusal !== undefined;
 }
 
 async function inspectAll(
