@@ -26,7 +26,7 @@ it("promotes a worker although the manager that it joined through is off", async
   expect(await worker.script(`ss -Htn state established dst ${at}`)).toBe("");
 });
 
-it("finds the promoted workers after the file's only manager has left, also if they are off or have no majority", async () => {
+it("finds the promoted workers if the file's only manager hangs or has left, also if they are off or have no majority", async () => {
   await using rig = await openRig(
     "promoted",
     `swarm: { autolock: true }
@@ -55,6 +55,10 @@ groups:
   expect(await managers()).toContain("mg1");
 
   await succeeds("swarm", "promote", "node[1:2]");
+  await (await rig.machine("mg1")).script("systemctl kill --signal STOP docker.service");
+  await succeeds("recover", "--steady", "0");
+  await succeeds("status");
+
   await succeeds("swarm", "leave", "mg1");
   await (await rig.machine("node1")).script("docker swarm leave --force");
   await succeeds("recover", "--steady", "0");

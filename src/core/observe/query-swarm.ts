@@ -135,6 +135,7 @@ async function queryOnce(
   const marked = context.journal.state.rebuilt;
   const rebuilt = marked && machines.has(marked.machine) ? marked : undefined; // otherwise there is nothing newer
   const query: Query = { context, deadlineMs, rebuilt, probes: [] };
+  const beganMs = context.deps.clock.elapsed();
   let report = await queryAll(query, candidates, signal);
   if (!report) {
     const isKnown = knownTo(query.probes);
@@ -145,7 +146,9 @@ async function queryOnce(
     const others = running.filter((machine) => !candidates.includes(machine) && mayManage(machine));
     report = await queryAll(query, others, signal);
   }
-  report ??= await queryPromoted(query, running, signal);
+  // A command that only reads has spent its time on managers that hang.
+  const isSpent = deadlineMs < answerDeadlineMs && context.deps.clock.elapsed() - beganMs >= deadlineMs / 2;
+  if (!isSpent || query.probes.some(({ local }) => local)) report ??= await queryPromoted(query, running, signal);
   if (report) {
     report = await newestBeside(query, report, running, signal);
     context.keyring.swarm = report.swarm;

@@ -89,7 +89,9 @@ export async function findRecovery(
   let unsettled: Found | undefined;
   const wait = { ms: electionMs, everyMs: 1000, what: "the managers' state is still changing" };
   const settled = await poll(context.deps, wait, signal, async () => {
-    observed = await observe(context, true, signal, readingDeadlineMs);
+    // A reading does not get to promoted workers while the file's managers hang.
+    const hasPromoted = canElect(managers) && votersIn(managers).every(({ name }) => !ofFile.includes(name));
+    observed = await observe(context, true, signal, hasPromoted ? undefined : readingDeadlineMs);
     unsettled = undefined;
     const moving = await planMove(context, observed, givenUp, signal);
     if (moving) {
