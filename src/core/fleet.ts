@@ -89,7 +89,7 @@ export class Fleet implements AsyncDisposable {
       "provider.refused",
       `${other.provider} returned ${other.name}, which belongs to another cluster, in the list of this cluster's machines`,
       {
-        hint: `belt asked for cluster id ${clusterId} and got ${other.clusterId} (${other.clusterName}); nothing was changed.`,
+        hint: `The request was for cluster id ${clusterId}, and the answer has ${other.clusterId} (${other.clusterName}); nothing was changed.`,
       },
     );
   }

@@ -62,7 +62,7 @@ function withWayToForget(error: unknown, sets: readonly string[]): unknown {
   if (error.message.includes(" is not set")) return error; // the key is there, and its variable is missing
   const forget = quoteCommand(["belt", "up", ...sets.flatMap((set) => ["--unset", keyOf(set)])]);
   return new BeltError(error.code, error.message, {
-    hint: `belt remembers --set values from earlier commands, and the file may no longer have their keys. To forget them: ${forget}`,
+    hint: `The --set values of earlier commands are remembered, and the file may no longer have their keys. To forget them: ${forget}`,
     cause: error,
   });
 }

@@ -74,7 +74,7 @@ export function handshakeFailed(target: Target, end: HandshakeEnd, cause: unknow
   if (level === "client-authentication") return authRefused(target, end.keyFingerprint, cause);
   if (level === "client-socket" && !isHangUp(cause)) return dialFailed(target, cause);
   const hint = /no matching \S+ cipher/.test(messageOf(cause))
-    ? `belt needs AES: add aes256-gcm@openssh.com to Ciphers in the sshd configuration of ${target.name}`
+    ? `AES is required: add aes256-gcm@openssh.com to Ciphers in the sshd configuration of ${target.name}`
     : `Check the sshd log on ${target.name}`;
   if (end.isLogin && reason !== TOO_MANY_CONNECTIONS) {
     const why = typeof reason === "number" ? `: ${messageOf(cause)}` : "";

@@ -8,6 +8,7 @@ import { findCommand, topCommands } from "../../src/cli/program.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { belt as beltCommand } from "../../src/util/finding.ts";
 import { quoteCommand } from "../../src/util/process/shell.ts";
+import { printedCommands } from "../robustness/checker/advice.ts";
 import { type Syntax, syntaxIn, textOf } from "../support/source-syntax.ts";
 import { belt } from "./fakes.ts";
 
@@ -84,6 +85,17 @@ const quoted = calls("quoteCommand").flatMap(({ file, node }) => {
   return words[0] === "belt" && !/^(swarm )?x1/.test(words.slice(1).join(" ")) && !words.includes("x2")
     ? [[quoteCommand(words), file] as const]
     : [];
+});
+
+it("no sentence about belt reads like a command where it is printed as the next step", () => {
+  const sentences = syntax.filter((one) => isInHint(one) && /^belt [a-z]+ /.test(textOf(one.node)));
+  const misread = sentences.flatMap(({ file, node }) =>
+    printedCommands(`next: ${textOf(node)}`)
+      .filter((line) => ![...topCommands(), "help"].includes(line.split(" ")[0]))
+      .map((line) => `${file}: belt ${line}`),
+  );
+  expect(sentences.length).toBeGreaterThan(10);
+  expect(misread).toEqual([]);
 });
 
 describe("the commands of fixes", () => {

@@ -16,7 +16,7 @@ import { belt } from "../../util/finding.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { noSuchName } from "../tasks/select.ts";
 import { lostByStopping } from "./anonymous.ts";
-import { ServiceGroup, usualStartMs, whyMisfit, whyUnstoppable } from "./services.ts";
+import { ServiceGroup, unstoppableHint, usualStartMs, whyMisfit, whyUnstoppable } from "./services.ts";
 import { companionsOf, hostOf, type Mounter, mountsAmong, type Survey, servicesOn, survey } from "./survey.ts";
 import { roleOf, type VolumeHost } from "./volume-host.ts";
 
@@ -47,8 +47,7 @@ export async function pinService(context: LiveCluster, wish: ServicePin, signal:
   const refuse = (why: string | undefined, hint: string): void => {
     if (why) throw new BeltError("guard.data", `cannot pin ${service.name} to ${to.name}: ${why}`, { hint });
   };
-  for (const one of services)
-    refuse(whyUnstoppable(one, from ?? to), "belt pins replicated services that are on one node, and at rest.");
+  for (const one of services) refuse(whyUnstoppable(one, from ?? to), unstoppableHint(one));
   if (from !== to) {
     const activate = `If it is drained: ${belt("swarm activate", to.name)}`;
     refuse(to.node && isOpen(to.node) ? undefined : `${to.name} takes no tasks`, activate);

@@ -45,6 +45,11 @@ export function whyUnstoppable(
   return undefined;
 }
 
+/** The hint for a refusal that {@link whyUnstoppable} has caused. */
+export function unstoppableHint({ name }: Mounter): string {
+  return `It must be a replicated service on one node, with no update under way. To see its tasks: ${belt("ps", name)}`;
+}
+
 /** Why services cannot run together on a node, if they cannot. Constraints that name their present node do not count. */
 export function whyMisfit(
   { services: all }: Pick<Survey, "services">,

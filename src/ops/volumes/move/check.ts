@@ -8,7 +8,7 @@ import { refuseHalted } from "../../../swarm/tasks/data-spec.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { belt, type Finding, problem } from "../../../util/finding.ts";
-import { whyMisfit, whyUnstoppable } from "../services.ts";
+import { unstoppableHint, whyMisfit, whyUnstoppable } from "../services.ts";
 import { companionsOf, type Mounter, mountsAmong, refuseMoving, type Survey, servicesOn } from "../survey.ts";
 import { incomingName, lackOfRoom, type Room, roleOf, type VolumeHost } from "../volume-host.ts";
 
@@ -37,13 +37,13 @@ export async function loadOf(seen: Survey, from: VolumeHost, volume: string, sig
   };
   refuseMoving(seen, volumes);
   for (const name of volumes)
-    refuse(await from.whyFixed(name, signal), "belt moves plain volumes of the local driver that only services mount.");
+    refuse(
+      await from.whyFixed(name, signal),
+      "Only plain volumes of the local driver can move, if nothing but services mounts them.",
+    );
   for (const service of services) {
     refuseHalted(service.spec);
-    refuse(
-      whyUnstoppable(service, from),
-      "belt moves the volumes of replicated services that are on one node, and at rest.",
-    );
+    refuse(whyUnstoppable(service, from), unstoppableHint(service));
     const named = mountsAmong(service, volumes).find(({ source }) => /\.Node\.|\.Task\.(?!Slot)/.test(source));
     refuse(
       named && `${service.name} mounts ${named.source}, which is another volume on another node`,

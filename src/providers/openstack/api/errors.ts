@@ -88,7 +88,7 @@ function refusalOf(answer: Answer): Refusal | undefined {
     return {
       code: "provider.requirements",
       what: "the cloud's API is too old",
-      hint: "belt needs OpenStack Queens (2018) or later, and Stein for openstack.volumeType on boot volumes.",
+      hint: "The cloud must run OpenStack Queens (2018) or later, and Stein for openstack.volumeType on boot volumes.",
     };
   if (status === 401)
     return {
