@@ -274,6 +274,46 @@ function changeTask(world, name, some) {
   world.changeSwarm({ tasks: world.swarm().tasks.map((task) => (isThere(task) ? { ...task, ...some } : task)) });
 }
 
+/** Gives api a restart policy, without replacing its tasks. */
+function restartTasks(world, RestartPolicy) {
+  const { spec, version } = world.swarm().services["id-api"];
+  const TaskTemplate = { ...spec.TaskTemplate, RestartPolicy };
+  world.changeSwarm({
+    services: { "id-api": { version, spec: { ...spec, TaskTemplate } } },
+    tasks: world.swarm().tasks.map((task) => ({ ...task, template: TaskTemplate })),
+  });
+}
+
+/**
+ * A task that has run for long on node2 crashes during the hold after a restart. Its successors go to node1, until the scheduler gives
+ * that up after so many failures. They crash on the machines that are named.
+ */
+async function openWithStray(crashesOn, tries) {
+  const world = await open([{ on: "node2", service: "api", constraints: onWorkers }], {}, groupsOf("mg1", "node[1:2]"));
+  await world.pass(600_000);
+  const placeOn = (name) => {
+    const nodes = world.swarm().nodes.map((one) => ({ ...one, availability: one.on === name ? "active" : "pause" }));
+    world.changeSwarm({ nodes });
+  };
+  world.watch(() => {
+    if (!world.notes().includes("services must stay up")) return;
+    world.watch(() => {});
+    placeOn("node1");
+    world.crash("api", crashesOn);
+    changeTask(world, "node2", { state: "failed", error: exit1, sinceMs: world.now() });
+    const failed = new Set();
+    world.watch(() => {
+      for (const { id, state } of world.swarm().tasks) if (state === "failed") failed.add(id);
+      if (failed.size <= tries) return;
+      world.watch(() => {});
+      placeOn("node2");
+      const move = (task) => (task.desired === "shutdown" ? task : { ...task, nodeId: world.node("node2").id });
+      world.changeSwarm({ tasks: world.swarm().tasks.map(move) });
+    });
+  });
+  return world;
+}
+
 describe("earlier crashes are no excuse", () => {
   /** Makes the tasks of api exit after three seconds on each machine that is restarted from now on. */
   const breakRestarted = (world, onChange = () => {}) => {
@@ -357,6 +397,26 @@ describe("earlier crashes are no excuse", () => {
       changeTask(world, "node3", { state: "failed", error: exit1, sinceMs: world.now() });
     });
     const error = await errorOf(command === "restart" ? world.restart(["node1"]) : world.evacuate());
+    expect(error?.message ?? world.notes()).toMatch(text);
+  });
+
+  it("for a failed evacuation, if another replica crashes and is not replaced", async () => {
+    await using world = await open(["node1", "node3"].map((on) => ({ on, service: "api", constraints: onWorkers })));
+    restartTasks(world, { Condition: "on-failure", MaxAttempts: 3 });
+    world.crash("api", ["node2"]);
+    upon(world, "drain node1", () =>
+      changeTask(world, "node3", { state: "failed", attempts: 3, error: exit1, sinceMs: world.now() }),
+    );
+    const error = await errorOf(world.evacuate());
+    expect(error?.message ?? world.notes()).toMatch(/^after belt evacuate changed node1, api runs/);
+  });
+
+  it.for([
+    ["stay there", Number.POSITIVE_INFINITY, /^node1 is back, but api runs 0 of 1 tasks/],
+    ["run well elsewhere in the end", 5, /^tasks of api fail on node1 since it was changed/],
+  ])("for the successors of a crashed task that fail only on the changed machine, and %s", async ([_, tries, text]) => {
+    await using world = await openWithStray(["node1"], tries);
+    const error = await errorOf(world.restart(["node1"], { holdMs: 30_000 }));
     expect(error?.message ?? world.notes()).toMatch(text);
   });
 
@@ -469,18 +529,24 @@ describe("no command fails for", () => {
 
   it.for([5, 60])("a service that begins to crash everywhere, with a restart delay of %i s", async (delay) => {
     await using world = await open(["node1", "node3"].map((on) => ({ on, service: "api", constraints: onWorkers })));
-    const { spec, version } = world.swarm().services["id-api"];
-    const TaskTemplate = { ...spec.TaskTemplate, RestartPolicy: { Condition: "any", Delay: delay * 1e9 } };
-    world.changeSwarm({
-      services: { "id-api": { version, spec: { ...spec, TaskTemplate } } },
-      tasks: world.swarm().tasks.map((task) => ({ ...task, template: TaskTemplate })),
-    });
+    restartTasks(world, { Condition: "any", Delay: delay * 1e9 });
     upon(world, "drain node1", () => {
       world.crash("api", ["node1", "node2", "node3"]);
       changeTask(world, "node3", { state: "failed", error: exit1, sinceMs: world.now() });
     });
     expect(await errorOf(world.evacuate())).toBeUndefined();
     expect(world.notes()).toContain("a task ended by itself on node3");
+  });
+
+  it("a service that begins to crash everywhere, and is tried on the changed machine first", async () => {
+    await using world = await openWithStray(["node1", "node2"], 5);
+    expect(await errorOf(world.restart(["node1"], { holdMs: 30_000 }))).toBeUndefined();
+    expect(world.notes()).toContain("a task ended by itself on node2");
+  });
+
+  it("a crashed task whose successor runs well on the changed machine", async () => {
+    await using world = await openWithStray([], 5);
+    expect(await errorOf(world.restart(["node1"], { holdMs: 30_000 }))).toBeUndefined();
   });
 
   it("one crash of a replica on another machine", async () => {

@@ -10,11 +10,14 @@ const recentMs = 300_000;
  */
 export class LoneCrash {
   readonly task: TaskDetails;
-  /** The ids of its successors on undisturbed machines. The swarm may forget one as soon as it has ended. */
-  readonly #successors = new Set<string>();
+  readonly #hadLasted: boolean;
+  /** By id. The swarm may forget one as soon as it has ended. */
+  readonly #successors = new Map<string, TaskDetails>();
 
-  constructor(task: TaskDetails) {
+  /** @param hadLasted whether it had run for too long to be one of a crash loop. */
+  constructor(task: TaskDetails, hadLasted: boolean) {
     this.task = task;
+    this.#hadLasted = hadLasted;
   }
 
   /** Whether it had taken the place of one of these failed tasks only minutes before it ended. */
@@ -30,11 +33,16 @@ export class LoneCrash {
     return tasks.findLast((one) => slotOf(one) === slotOf(this.task) && !one.isEnding);
   }
 
-  /** Whether a successor has ended too, or there will be none that could show more. */
-  hasRecurred(tasks: readonly TaskDetails[], isUndisturbed: (task: TaskDetails) => boolean): boolean {
+  /** Its successors that have ended too, in these tasks or in earlier ones. */
+  endedSuccessors(tasks: readonly TaskDetails[]): readonly TaskDetails[] {
     const later = tasks.filter((one) => slotOf(one) === slotOf(this.task) && one.atMs > this.task.atMs);
-    for (const { id } of later.filter(isUndisturbed)) this.#successors.add(id);
+    for (const task of later) this.#successors.set(task.id, task);
     const current = this.currentIn(tasks);
-    return !current || this.#successors.values().some((id) => id !== current.id);
+    return [...this.#successors.values()].filter(({ id }) => id !== current?.id);
+  }
+
+  /** Those that its crash does not explain: after a task that had lasted, the machine that they went to may be at fault. */
+  unexplained(tasks: readonly TaskDetails[]): readonly TaskDetails[] {
+    return this.#hadLasted ? this.endedSuccessors(tasks) : [];
   }
 }

@@ -1,6 +1,6 @@
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { crashLoopsOf, watchMsOf } from "../../swarm/tasks/crash-loop.ts";
-import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
+import type { ServiceGoal, TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { slotOf } from "../../swarm/tasks/judge.ts";
 import type { Changes } from "./damage.ts";
 import type { OwnCrash, Picture } from "./picture.ts";
@@ -73,14 +73,15 @@ export interface Crashing extends OwnCrash {
  *
  * @param holdMs how long all services must stay up.
  */
-export function crashingIn({ observed, services, ownCrashes }: Picture, holdMs = 0): ReadonlyMap<string, Crashing> {
+export function crashingIn(picture: Picture, holdMs = 0): ReadonlyMap<string, Crashing> {
+  const { services, ownCrashes } = picture;
   return new Map(
     services.judged.flatMap(({ service: { id, goal }, good, failures }) => {
       const crash = ownCrashes?.get(id);
-      if (!crash || crash.livedMs >= watchMsOf(goal) + holdMs + marginMs) return [];
+      if (!crash || crash.livedMs >= lastingMs(goal, holdMs)) return [];
       const failed = new Set(failures.map(slotOf));
       const lasts = (task: TaskDetails): boolean => {
-        const [slot, ageMs] = [slotOf(task), leaderNow(observed) - task.updatedMs];
+        const [slot, ageMs] = [slotOf(task), ageIn(picture, task)];
         if (crash.slots.has(slot)) return false;
         // One that never failed has shown all that is asked of its successor.
         const isProven = !failed.has(slot) && ageMs >= Math.max(watchMsOf(goal), holdMs);
@@ -89,6 +90,16 @@ export function crashingIn({ observed, services, ownCrashes }: Picture, holdMs =
       return [[id, { ...crash, isWhole: !good.some(lasts) }]];
     }),
   );
+}
+
+/** How long a task must have run for its crash to be no excuse for its successors, in milliseconds. */
+export function lastingMs(goal: ServiceGoal, holdMs: number): number {
+  return watchMsOf(goal) + holdMs + marginMs;
+}
+
+/** How long a running task had been up when a picture was taken, in milliseconds. */
+export function ageIn({ observed }: Picture, { updatedMs }: TaskDetails): number {
+  return leaderNow(observed) - updatedMs;
 }
 
 function hasOutlasted({ longestMs, livedMs }: OwnCrash, slot: string): boolean {

@@ -8,7 +8,7 @@ import { belt, problem, warning } from "../../util/finding.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { type Comparison, type Damage, isBroken, requested, retiredNodes } from "./damage.ts";
 import { LoneCrash } from "./lone-crash.ts";
-import { crashingIn, endedAlone } from "./own-crashes.ts";
+import { ageIn, crashingIn, endedAlone, lastingMs } from "./own-crashes.ts";
 import type { Picture } from "./picture.ts";
 
 /** A service that has lost tasks, or has new ones that have yet to stay up. */
@@ -48,6 +48,7 @@ export function writtenOff({ observed, services }: Picture, id: string): Readonl
 
 /** Compares the services of one picture after another with those before a change. */
 export class ServiceWatch {
+  readonly #holdMs: number;
   readonly #ran: ReadonlyMap<string, number>;
   readonly #before: ReadonlyMap<string, Judged>;
   readonly #machines: ReadonlyMap<string, string>;
@@ -63,6 +64,7 @@ export class ServiceWatch {
    * @param ran how many tasks must run again, by service id.
    */
   constructor(before: Picture, holdMs: number, ran: ReadonlyMap<string, number> = runningIn(before)) {
+    this.#holdMs = holdMs;
     this.#ran = ran;
     this.#before = new Map(before.services.judged.map((one) => [one.service.id, one]));
     this.#machines = new Map(before.observed.nodes?.map((node) => [node.id, machineNameOf(node)]));
@@ -97,14 +99,16 @@ export class ServiceWatch {
       return { ...damage, excuse: this.#excuse(judged, lost, look) };
     if (!lone) return { ...damage, excuse: this.#ownFaults.get(id) };
 
-    const others = this.#loss(judged, new Set([slotOf(lone.task)]), look);
-    if (!others) return { ...damage, excuse: endedAlone(this.#machineOf(lone.task)) };
-    const excuse = this.#excuse(judged, lost, look);
-    if (!isBroken(others.damage)) return { ...others.damage, excuse };
-    // Whether the service crashes everywhere is open until that replica has stayed up again.
-    const next = lone.currentIn(look.now.services.tasks.get(id) ?? []);
-    const isBack = next && look.isUp(next) && look.ageMs(next) >= watchMsOf(goal);
-    return { ...damage, state: isBack ? damage.state : "starting", excuse };
+    const listed = look.now.services.tasks.get(id) ?? [];
+    const unexplained = lone.unexplained(listed);
+    const counted = unexplained.length > 0 ? loss : this.#loss(judged, new Set([slotOf(lone.task)]), look);
+    if (!counted) return { ...damage, excuse: endedAlone(this.#machineOf(lone.task)) };
+    const excuse = this.#excuse(judged, [...lost, ...unexplained], look);
+    if (!isBroken(counted.damage)) return { ...counted.damage, excuse };
+    // Whether the service crashes everywhere is open until that replica has stayed up again, or is given up.
+    const next = lone.currentIn(listed);
+    const isOpen = next && !(look.isUp(next) && look.ageMs(next) >= watchMsOf(goal));
+    return { ...damage, state: isOpen ? "starting" : damage.state, excuse };
   }
 
   /** What a service lacks, with the tasks that ran before and have ended. @param ignored the replicas that do not count. */
@@ -174,9 +178,9 @@ export class ServiceWatch {
 
   /** Notes the tasks that have ended by themselves. Returns the only one, unless the whole service is at fault. */
   #followCrashes(
-    { service: { id }, failures }: Judged,
+    { service: { id, goal }, failures }: Judged,
     lost: readonly TaskDetails[],
-    { changes, now }: Comparison,
+    { before, changes, now }: Comparison,
   ): LoneCrash | undefined {
     if (this.#ownFaults.has(id)) return undefined;
     const listed = now.services.tasks.get(id) ?? [];
@@ -194,14 +198,17 @@ export class ServiceWatch {
     const ended = lost.filter((task) =>
       crashed.has(task.id) ? isUndisturbed(task) : isDisplaced && isSuperseded(task),
     );
-    const lone = this.#lone.get(id) ?? (ended[0] && new LoneCrash(ended[0]));
+    const [first] = ended;
+    const lone =
+      this.#lone.get(id) ?? (first && new LoneCrash(first, ageIn(before, first) >= lastingMs(goal, this.#holdMs)));
     if (!lone) return undefined;
     this.#lone.set(id, lone);
     const isOneOfMany =
       this.#ignored.has(id) ||
       ended.some((task) => task.id !== lone.task.id) ||
-      lone.followsOneOf(failures.filter(isUndisturbed));
-    if (!isOneOfMany && !lone.hasRecurred(listed, isUndisturbed)) return lone;
+      lone.followsOneOf(failures.filter(isUndisturbed)) ||
+      lone.endedSuccessors(listed).some(isUndisturbed);
+    if (!isOneOfMany) return lone;
     this.#ownFaults.set(id, endedAlone(this.#machineOf(lone.task)));
     return undefined;
   }

@@ -2,7 +2,6 @@ import { hostSpecFor } from "../../config/schema/host-settings.ts";
 import { rolloutOf } from "../../config/types.ts";
 import { emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
 import { damageText } from "../../core/health/damage.ts";
-import { crashingIn } from "../../core/health/own-crashes.ts";
 import { type Picture, whyUnseen } from "../../core/health/picture.ts";
 import { recoveryMs } from "../../core/health/recovery.ts";
 import type { ChangeVerdict } from "../../core/health/verdict.ts";
@@ -18,7 +17,7 @@ import { lastRollout } from "../../state/journal/rollouts.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { noManager } from "../../swarm/managers.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
-import { isShort, type Judged, type Lack, lackingSince, lackText, slotOf } from "../../swarm/tasks/judge.ts";
+import { isShort, type Judged, type Lack, lackingSince, lackText } from "../../swarm/tasks/judge.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { MachineName, NodeId } from "../../util/names.ts";
@@ -29,13 +28,12 @@ import { changeEach, isUnfit, pausedAsUnfit, unpaused } from "../drain/move-task
 import { findUndoable } from "./history.ts";
 import { isRolloutUnderWay, unprovenElsewhere } from "./status.ts";
 import { areSteady } from "./steady.ts";
+import { evadedIn, failedSince, keptFailingOn, onlyOn } from "./task-failures.ts";
 
 /** How long a container may fail to run: the engine's log collector may be a task that has yet to start. */
 const containerMs = 20_000;
 /** How long a later command waits for tasks that an interrupted one saw missing: they may be starting. */
 const startingMs = 30_000;
-/** How often a replica must fail on a machine to stop a rollout: the change itself ends it once, and it may start too early once. */
-const maxFailures = 3;
 
 /** Records that a machine counts as unhealthy until it has passed {@link untilHealthy}, or that it has. */
 export async function markUnhealthy({ journal }: LiveCluster, machine: string, isUnhealthy = true): Promise<void> {
@@ -242,27 +240,6 @@ function withLost({ journal }: LiveCluster, services: readonly Judged[]): Readon
   );
 }
 
-/** The tasks that have failed since the baseline, of services that worked then. A missing image is no node's fault. */
-export function failedSince({ before, ran }: Baseline, now: Picture, holdMs = 0): readonly TaskDetails[] {
-  const crashing = crashingIn(before, holdMs);
-  return before.services.judged.flatMap(({ service: { id, goal }, running, desired, failures }) => {
-    const had = ran.get(id) ?? 0;
-    const crash = had <= running ? crashing.get(id) : undefined;
-    if (goal.isJob || had < desired || crash?.isWhole) return [];
-    const known = new Set(failures.map((task) => task.id));
-    const isNews = (task: TaskDetails): boolean => !known.has(task.id) && !crash?.slots.has(slotOf(task));
-    return (now.services.tasks.get(id) ?? []).filter(
-      (task) => /failed|rejected/.test(task.state) && isNews(task) && !/no such image/i.test(task.error),
-    );
-  });
-}
-
-/** The failures that are evidence against changed nodes: their services have failed on no other. */
-export function onlyOn(nodeIds: readonly string[], failures: readonly TaskDetails[]): readonly TaskDetails[] {
-  const elsewhere = new Set(failures.flatMap(({ nodeId, serviceId }) => (nodeIds.includes(nodeId) ? [] : serviceId)));
-  return failures.filter(({ serviceId }) => !elsewhere.has(serviceId));
-}
-
 /** Records that tasks fail on a changed machine, which then counts as unhealthy until one of them runs there. Returns the error. */
 export async function recordFailing(
   { journal }: LiveCluster,
@@ -330,16 +307,16 @@ export async function untilConverged(
   const onPicture = async (now: Picture, lacking: readonly Lack[]): Promise<void> => {
     if (lacking.length > 0) lacks = lacking;
     for (const task of failedSince(baseline, now, holdMs)) failures.set(task.id, task);
-    const here = onlyOn(changedIds, [...failures.values()]).filter((task) => task.nodeId === nodeId);
-    const replicas = Map.groupBy(here, ({ serviceId, slot }) => `${serviceId} ${slot}`);
-    const failing = [...replicas.values()].find(({ length }) => length >= maxFailures)?.at(-1);
+    const failing = keptFailingOn(nodeId, onlyOn(changedIds, [...failures.values()]));
     if (failing || (lacking.length > 0 && !context.journal.state.lacking.has(name))) await record(); // at once, in case the command is killed
     if (failing) throw await recordFailing(context, name, failing, baseline);
   };
-  const { damages } = await verdict.recovery(
+  const { damages, now } = await verdict.recovery(
     { before, stage: "step", ran, holdMs: ran.size > 0 ? holdMs : 0, onPicture },
     signal,
   );
+  const evaded = keptFailingOn(nodeId, evadedIn(now, { nodeIds: changedIds, holdMs }, [...failures.values()]));
+  if (evaded && damages.length === 0) throw await recordFailing(context, name, evaded, baseline);
   if (damages.length === 0) return await (nodeId === undefined ? undefined : forgetLost(context));
   await record();
   const hint = lacks[0]

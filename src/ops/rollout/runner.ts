@@ -28,10 +28,8 @@ import { withTasksStopped } from "../drain/stop-tasks.ts";
 import { guardFullDisks } from "./full-disks.ts";
 import {
   type Baseline,
-  failedSince,
   faultOf,
   markUnhealthy,
-  onlyOn,
   previewHealthGuard,
   readBaseline,
   recheck,
@@ -45,6 +43,7 @@ import { restartIfMissed } from "./missed-return.ts";
 import { closedWindow, nextToRoll, requireWindow, safeTogether, whenItOpens, withinLimit } from "./order.ts";
 import { cordonNodes, moveTasksOff, whileCordoned, whileMoved, whileStopped } from "./out-of-service.ts";
 import { publishRollout, unprovenElsewhere } from "./status.ts";
+import { failedSince, onlyOn } from "./task-failures.ts";
 
 /**
  * How a machine is taken out of service, and what must hold afterwards:
