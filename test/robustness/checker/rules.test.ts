@@ -83,6 +83,7 @@ const cases = [
   [7, "a dry run changed", (h) => (h.rm.dryRun.after.state.volumes = "2"), (h) => h.rm.troubles.push("power cut")],
   [7, "its dry run passes", (h) => (h.evacuate.command.code = 4), (h) => (h.evacuate.dryRun.code = 4)],
   [7, "its dry run refuses", (h) => (h.evacuate.dryRun.code = 4), (h) => (h.evacuate.command.code = 4)],
+  [7, "its dry run refuses", (h) => (h.rm.dryRun.code = 4), (h) => (h.rm.dryRun.output = "swarm  belt watch  root on oak  3646  alive\n")],
   [7, "the plan was empty", (h) => (h.up.after.state.volumes = "2"), (h) => (h.up.planBefore.code = 10)],
   [7, "plan exits with 10", (h) => (h.up.planAfter.code = 10)],
   [7, "too small", (h) => (h.up.after.smallDisks = ["node1"])],

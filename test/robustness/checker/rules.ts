@@ -115,7 +115,10 @@ export const rules: Readonly<Record<string, Rule>> = {
     // A dry run ends at the first change, and backups cannot be listed before restic is installed.
     // Nor can it tell whether a store that it cannot read takes a write.
     const isCutShort = /Would install restic|its store cannot be read/.test(dryRun?.output ?? "");
-    if (dryRun && !isCutShort && changes(before, dryRun.after).length === 0) {
+    // The watcher takes and frees the lock when it likes, and `lock break` refuses to break a running command's.
+    const watcherHoldsLock = ({ output }) => /^swarm +belt watch .* alive$/m.test(output);
+    const isComparable = dryRun && !isCutShort && watcherHoldsLock(dryRun) === watcherHoldsLock(command);
+    if (isComparable && changes(before, dryRun.after).length === 0) {
       const onlyPrints = /^(up|stack (deploy|rollback))\b/.test(command.line);
       const refuses =
         dryRun.code !== 0 || (onlyPrints && /would (be )?refuse|would stop the|will not run until/.test(dryRun.output));
