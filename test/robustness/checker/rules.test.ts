@@ -71,6 +71,7 @@ const cases = [
   [2, "empty database", (h) => h.emptyDatabase.push(310), (h) => (h.rm.step.meanwhile = { fault: "machine destroyed", machine: "node1" })],
   [3, "lacks 1 older rows", (h) => h.restore.after.missingRows.push(150, 250), (h) => h.restore.after.missingRows.shift()],
   [3, "cannot be restored", (h) => (h.restore.command.code = 1), (h) => h.restore.troubles.push("store stalls")],
+  [3, "cannot be restored", ({ restore }) => [restore.dryRun, restore.command].map((one) => Object.assign(one, { code: 2, advice: Array(2).fill({ line: "volume restore", unknown: [] }) })), (h) => (h.backup.command.output = "node1: backed up shop_data (1 B)\nnode2: backed up shop_data (1 B)")],
   [4, "ran again", (h) => h.migrations.push({ release: "1", at: 410, end: 412 }), (h) => (h.migrations[1].release = "2")],
   [4, "at the same time", (h) => h.migrations.push({ release: "2", at: 4, end: 8 }), (h) => (h.migrations[1].at = 6)],
   [4, "without its migration", (h) => h.migrations.pop(), (h) => (h.deploy.command.code = 1)],

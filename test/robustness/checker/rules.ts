@@ -52,6 +52,9 @@ export const rules: Readonly<Record<string, Rule>> = {
     const lacked = new Set(past.slice(past.indexOf(backup)).flatMap((one) => one.before.missingRows ?? []));
     const lost = after.missingRows?.filter((row) => row < backup.before.at && !lacked.has(row)) ?? [];
     if (command.code === 0 && lost.length > 0) yield `the restored backup lacks ${lost.length} older rows`;
+    // Between twins of the volume on two machines, the user has to choose.
+    const hasTwins = (backup.command?.output.match(/: backed up shop_data \(/g)?.length ?? 0) > 1;
+    if (hasTwins && command.code === 2 && command.advice.length > 1) return;
     if (command.code !== 0 && !step.meanwhile && !step.folder && troubles.length === 0 && isWhole(before))
       yield `the backup cannot be restored: exit code ${command.code}`;
   },
