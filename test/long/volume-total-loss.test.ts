@@ -227,6 +227,11 @@ it("tasks whose data has survived keep running, and a stale twin takes nobody's 
   await must(rig, "volume backup db");
   await must(rig, "volume restore db --as staging --replace");
   expect(await on(rig, "node1", `cat ${folderOf("staging")}/from`)).toBe("mg1\n");
+
+  await on(rig, "node1", "systemctl stop ssh.socket ssh.service");
+  const refusal = await must(rig, "volume restore db --as staging --replace", 4);
+  expect(refusal).toContain("staging uses staging on node1, which cannot be asked");
+  expect(await on(rig, "mg1", "docker volume ls -q")).not.toContain("staging");
 }, 900_000);
 
 it("a pinned service waits when its machine is made again, and follows its backup when that is lost for good", async () => {

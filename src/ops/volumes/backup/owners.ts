@@ -33,6 +33,11 @@ export function isOn({ tasks }: Mounter, { node }: VolumeHost): boolean {
   return tasks.some(({ nodeId }) => nodeId === node?.id);
 }
 
+/** Whether a service waits for its data, or for that of its stack. */
+export function isWaiting({ service }: Mounter): boolean {
+  return service.goal.awaits !== undefined;
+}
+
 /** The path of a machine from which this data is bound, if it is. Whoever can write to the store must not get to choose it. */
 export function boundPath({ services }: Survey, host: VolumeHost, backup: Named): string | undefined {
   // Docker ignores a spec's options for a volume that exists.

@@ -4,12 +4,10 @@ import { posix } from "node:path";
 import { type ClusterContext, emit } from "../../../core/context.ts";
 import { backupLabels, dataOf, hasOwnFiles, isBackupOf } from "../../../core/data/backup-names.ts";
 import { isSourceOf, type SpecMount } from "../../../core/data/mounts.ts";
-import { fitsOn } from "../../../swarm/stacks/spec.ts";
-import { haltOf, resumedSpec } from "../../../swarm/tasks/data-spec.ts";
+import { haltOf } from "../../../swarm/tasks/data-spec.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { belt, findingLine } from "../../../util/finding.ts";
-import { compressNames } from "../../../util/ranges/ranges.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
 import { lostByStopping } from "../anonymous.ts";
 import { architectureOf, warnOfArchitecture } from "../architecture.ts";
@@ -18,9 +16,10 @@ import { hostOf, type Mounter, mountsAmong, refuseMoving, type Survey, servicesO
 import { serviceIdOf, type VolumeHost } from "../volume-host.ts";
 import { type BackupChoice, type Catalog, choose } from "./catalog.ts";
 import { canLoad } from "./load.ts";
-import { boundPath, isLoneDump, isOn, mountsWith, uses } from "./owners.ts";
+import { boundPath, isLoneDump, isOn, isWaiting, mountsWith, uses } from "./owners.ts";
 import type { VolumeBackup } from "./restic.ts";
 import { describeBackup, meantAmong } from "./restore-choice.ts";
+import { homeOf } from "./restore-home.ts";
 import { type PathSite, pathSite, requireRoom, type Site, volumeSite } from "./site.ts";
 
 /** What to restore, and where. Without `volumes`: each volume and bind mount of a service that has a backup. */
@@ -69,11 +68,6 @@ export interface Setback {
   readonly node: string;
   readonly names: readonly string[];
   readonly error: BeltError;
-}
-
-/** Whether a service waits for its data, or for that of its stack. */
-export function isWaiting({ service }: Mounter): boolean {
-  return service.goal.awaits !== undefined;
 }
 
 /** What can be restored, databases first, and what cannot. Throws a refusal that concerns a named volume, or that leaves nothing to do. */
@@ -204,7 +198,7 @@ function omissions(
 }
 
 function place(seen: Survey, backup: VolumeBackup, wish: VolumeRestore): Placed {
-  const host = wish.node === undefined ? homeOf(seen, backup, wish) : hostOf(seen, wish.node);
+  const host = wish.node === undefined ? homeOf(seen, backup, wish.as) : hostOf(seen, wish.node);
   const name = wish.as ?? backup.volume;
   const data = wish.as ? { volume: name } : backup;
   const path = boundPath(seen, host, data);
@@ -223,41 +217,6 @@ function place(seen: Survey, backup: VolumeBackup, wish: VolumeRestore): Placed 
     return isHere && one.mounts.some(({ hostPath }) => isWithin(hostPath, path));
   };
   return { backup, name, host, path, services: host.node ? seen.services.filter(isAffected) : [] };
-}
-
-function homeOf(seen: Survey, backup: VolumeBackup, { as }: VolumeRestore): VolumeHost {
-  // The volume of another service, as of a staging database, is replaced where that service has it.
-  const isOthers = as !== undefined && seen.services.some((one) => uses(one, { volume: as }));
-  const data = isOthers ? { volume: as } : backup;
-  const { volume } = data;
-  const owners = seen.services.filter((one) => uses(one, data));
-  const isVolume = !volume.includes(":");
-  const halts = owners.flatMap(({ spec }) => haltOf(spec) ?? []);
-  // A namesake on another machine is a twin, or has the data of another task.
-  const isLacked = halts.some(({ lacks }) => lacks?.some(({ machine }) => machine === backup.node));
-  const hasOne = (host: VolumeHost) => (isVolume ? host.get(volume) : owners.some((one) => isOn(one, host)));
-  const holders = isLacked ? [] : seen.hosts.filter(hasOne);
-  const used = holders.filter((host) => servicesOn(seen, host, [volume]).length > 0);
-  const own = seen.hosts.filter(({ name }) => name === backup.node);
-  const fitting = seen.hosts
-    .filter(({ node }) => node && isOpen(node) && owners.every(({ spec }) => fitsOn(resumedSpec(spec), node)))
-    .filter((host) => !hasOne(host));
-  const isGone = !seen.silent.some(({ name }) => name === backup.node);
-  const fresh = owners.some(isWaiting) && isGone ? fitting.slice(0, 1) : [];
-  const [host] =
-    [used, holders, ...(holders.length === 0 || (as && !isOthers) ? [own, fresh] : [])].find(
-      (some) => some.length === 1,
-    ) ?? [];
-  if (host) return host;
-  const why =
-    holders.length > 0
-      ? `${compressNames(holders.map(({ name }) => name))} each have one`
-      : `${backup.node} is gone, or does not answer`;
-  const example = (holders[0] ?? fitting[0] ?? seen.hosts[0])?.name ?? "NODE";
-  throw new BeltError("usage.invalid", `it is not clear where to restore ${volume}: ${why}`, {
-    reason: "ambiguous",
-    hint: `Name a machine, for example: ${belt("volume restore", backup.volume, "--backup", backup.id, "--node", example, ...(as ? ["--as", as] : []), ...(as && !isOthers ? [] : ["--replace"]))}`,
-  });
 }
 
 function isWithin(path: string | undefined, outer: string | undefined): boolean {

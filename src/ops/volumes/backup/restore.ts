@@ -17,13 +17,12 @@ import { copyLabels, oldName } from "../volume-host.ts";
 import { type Catalog, readCatalog, recordBackups } from "./catalog.ts";
 import { fetchBackup } from "./fetch.ts";
 import { loadDump, loadIsolated, rejected, runningContainer } from "./load.ts";
-import { isLoneDump, isOn, mountsWith, uses } from "./owners.ts";
+import { isLoneDump, isOn, isWaiting, mountsWith, uses } from "./owners.ts";
 import { Restic, type VolumeBackup } from "./restic.ts";
 import {
   besideCommand,
   type Delivery,
   type Item,
-  isWaiting,
   noteSetbacks,
   planDeliveries,
   throwFirst,
