@@ -28,7 +28,7 @@ import { changeEach, isUnfit, pausedAsUnfit, unpaused } from "../drain/move-task
 import { findUndoable } from "./history.ts";
 import { isRolloutUnderWay, unprovenElsewhere } from "./status.ts";
 import { areSteady } from "./steady.ts";
-import { evadedIn, failedSince, keptFailingOn, onlyOn } from "./task-failures.ts";
+import { failedSince, keptFailingOn, onlyOn, outlivedElsewhere } from "./task-failures.ts";
 
 /** How long a container may fail to run: the engine's log collector may be a task that has yet to start. */
 const containerMs = 20_000;
@@ -315,8 +315,9 @@ export async function untilConverged(
     { before, stage: "step", ran, holdMs: ran.size > 0 ? holdMs : 0, onPicture },
     signal,
   );
-  const evaded = keptFailingOn(nodeId, evadedIn(now, { nodeIds: changedIds, holdMs }, [...failures.values()]));
-  if (evaded && damages.length === 0) throw await recordFailing(context, name, evaded, baseline);
+  const outlived = outlivedElsewhere(now, { nodeIds: changedIds, holdMs }, [...failures.values()]);
+  const failing = keptFailingOn(nodeId, outlived);
+  if (failing && damages.length === 0) throw await recordFailing(context, name, failing, baseline);
   if (damages.length === 0) return await (nodeId === undefined ? undefined : forgetLost(context));
   await record();
   const hint = lacks[0]

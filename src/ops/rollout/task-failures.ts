@@ -37,7 +37,7 @@ export function onlyOn(nodeIds: readonly string[], failures: readonly TaskDetail
  * The failures that {@link onlyOn} leaves out for a single one on another node, of services that have since shown that they do not
  * fail everywhere: all their tasks have stayed up, and none where these failed.
  */
-export function evadedIn(
+export function outlivedElsewhere(
   now: Picture,
   { nodeIds, holdMs }: { readonly nodeIds: readonly string[]; readonly holdMs: number },
   failures: readonly TaskDetails[],
