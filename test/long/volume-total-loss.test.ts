@@ -232,6 +232,22 @@ it("tasks whose data has survived keep running, and a stale twin takes nobody's 
   const refusal = await must(rig, "volume restore db --as staging --replace", 4);
   expect(refusal).toContain("staging uses staging on node1, which cannot be asked");
   expect(await on(rig, "mg1", "docker volume ls -q")).not.toContain("staging");
+  expect(await must(rig, "volume restore db --as staging --node mg1")).toContain("staging was left as it is");
+  expect(await must(rig, "volume rm staging --yes")).toContain("but node1 could not be asked");
+
+  await on(rig, "node1", `echo changed >${folderOf("staging")}/from; systemctl start ssh.service`);
+  expect(await must(rig, "volume restore db --as staging --replace")).not.toContain("may still serve");
+  expect(await on(rig, "node1", `cat ${folderOf("staging")}/from`)).toBe("mg1\n");
+
+  await on(rig, "node1", "kill -STOP $(pidof dockerd)");
+  await expect.poll(() => on(rig, "mg1", "docker node ls"), patiently).toMatch(/node1 +Down/);
+  await on(rig, "mg1", "docker service update --detach --constraint-rm node.role==worker staging");
+  await expect.poll(() => on(rig, "mg1", "docker ps -qf name=staging"), patiently).not.toBe("");
+  const warned = await must(rig, "volume restore db --as staging --replace");
+  expect(warned).toContain("staging was last seen running on node1, which the swarm lists as down");
+  expect(await on(rig, "mg1", `cat ${folderOf("staging")}/from`)).toBe("mg1\n");
+  await on(rig, "node1", "kill -CONT $(pidof dockerd)");
+  await expect.poll(() => on(rig, "node1", "docker ps -qf name=staging"), patiently).toBe("");
 }, 900_000);
 
 it("a pinned service waits when its machine is made again, and follows its backup when that is lost for good", async () => {

@@ -10,6 +10,7 @@ import { type Comparison, type Damage, isBroken, requested, retiredNodes } from 
 import { LoneCrash } from "./lone-crash.ts";
 import { ageIn, crashingIn, endedAlone, lastingMs } from "./own-crashes.ts";
 import type { Picture } from "./picture.ts";
+import { writtenOff } from "./written-off.ts";
 
 /** A service that has lost tasks, or has new ones that have yet to stay up. */
 export interface ServiceDamage extends Damage {
@@ -32,18 +33,6 @@ interface Look extends Comparison {
 /** How many tasks of each service ran, by its id. */
 export function runningIn({ services }: Picture): ReadonlyMap<string, number> {
   return new Map(services.judged.map(({ service, running }) => [service.id, running]));
-}
-
-/** A service's tasks that were last seen running on down nodes whose machines run, by machine. They may well still serve. */
-export function writtenOff({ observed, services }: Picture, id: string): ReadonlyMap<string, readonly TaskDetails[]> {
-  const running = services.tasks.get(id)?.filter(({ state }) => state === "running") ?? [];
-  return new Map(
-    observed.machines.flatMap(({ name, machine, node }) => {
-      const isSilent = machine?.state.kind === "running" && node?.status === "down";
-      const tasks = isSilent ? running.filter(({ nodeId }) => nodeId === node.id) : [];
-      return tasks.length > 0 ? [[name, tasks]] : [];
-    }),
-  );
 }
 
 /** Compares the services of one picture after another with those before a change. */
@@ -163,7 +152,8 @@ export class ServiceWatch {
     const earlier = this.#before.get(id);
     const fitsNowhere = state === "unplaced" && !isOverlooked;
     if (isStep || fitsNowhere || !earlier || earlier.state === "stuck" || earlier.running >= desired) return [];
-    return [...writtenOff(before, id)].flatMap(([machine, tasks]) => (changes.rolledOut.has(machine) ? tasks : []));
+    const byMachine = writtenOff(before.observed, before.services.tasks.get(id));
+    return [...byMachine].flatMap(([machine, tasks]) => (changes.rolledOut.has(machine) ? tasks : []));
   }
 
   /** Whether it has lacked tasks since an earlier change. */

@@ -11,9 +11,9 @@ import { evictedFromData } from "./data.ts";
 import type { Picture, PictureContext } from "./picture.ts";
 import { PictureSource } from "./picture-source.ts";
 import { awaitRecovery, graceMs, type Judgement, type Recovery } from "./recovery.ts";
-import { writtenOff } from "./service-damage.ts";
 import { restoreNodes, roleFix } from "./take-back.ts";
 import type { TrafficWatch } from "./traffic-damage.ts";
+import { writtenOff } from "./written-off.ts";
 
 /** Judges one command by what works after it, compared with the picture before its first change. */
 export class ChangeVerdict {
@@ -144,8 +144,10 @@ export class ChangeVerdict {
       services.judged.filter(
         (one) => isShort(one) && wereShort.has(one.service.id) && !this.#mentioned.has(one.service.name),
       );
-    const endedOn = ({ service }: Judged): string =>
-      compressNames([...writtenOff(before, service.id).keys()].filter((name) => this.changes.hasDisturbed(name)));
+    const endedOn = ({ service }: Judged): string => {
+      const machines = writtenOff(before.observed, before.services.tasks.get(service.id)).keys();
+      return compressNames([...machines].filter((name) => this.changes.hasDisturbed(name)));
+    };
     const returning = stillIn(last).filter(
       (one) => endedOn(one) !== "" && (one.state !== "unplaced" || one.isOverlooked),
     );

@@ -22,6 +22,7 @@ export async function planRemoval(
 ): Promise<readonly NamedVolume[]> {
   const seen = await survey(context, signal);
   const named = volumes.map((volume) => ({ name: volume.name, node: unusedOn(seen, volume) }));
+  const unasked = compressNames(seen.silent.map((one) => one.name));
   for (const { name, node } of named) {
     const host = hostOf(seen, node);
     const original = Object.values(copyLabels).flatMap((label) => host.get(name)?.labels[label] ?? [])[0] ?? name;
@@ -30,7 +31,9 @@ export async function planRemoval(
     );
     const [own, staying] = await Promise.all([host.describe(name, signal), describeAll(others, original, signal)]);
     const backup = seen.record.backups.find((one) => one.volume === name && one.node === node);
-    const rest = staying ? `stays: ${staying}` : "no other copy was found on the machines";
+    const rest = staying
+      ? `stays: ${staying}`
+      : `no other copy was found on the machines${unasked && `, but ${unasked} could not be asked`}`;
     const stored = backup ? `; its last backup is from ${backup.at.slice(0, 19)}Z` : "";
     emit(context, { event: "note", message: `to be deleted: ${own}; ${rest}${stored}` });
   }

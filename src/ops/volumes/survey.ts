@@ -1,6 +1,7 @@
 import type { LiveCluster } from "../../core/context.ts";
 import { maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
 import { isSourceOf, mountsOf, type SpecMount } from "../../core/data/mounts.ts";
+import { writtenOff } from "../../core/health/written-off.ts";
 import { readEvidence } from "../../core/observe/judge-services.ts";
 import { type OpenSwarm, openSwarm } from "../../core/observe/open-swarm.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
@@ -26,6 +27,8 @@ export interface Mounter extends Judged {
   readonly mounts: readonly SpecMount[];
   /** Its tasks that are on a node, and are to stay. */
   readonly tasks: readonly TaskDetails[];
+  /** The machines that run, and where it ran when the swarm gave their nodes up. */
+  readonly writtenOffOn: readonly string[];
 }
 
 /** A machine that could not be asked. */
@@ -72,14 +75,13 @@ export async function survey(context: LiveCluster, signal: AbortSignal): Promise
   ]);
   signal.throwIfAborted();
   const specOf = new Map(specs.map(({ id, spec }) => [id, spec]));
-  const placed = Map.groupBy(
-    work.tasks.filter(({ isEnding, nodeId }) => !isEnding && nodeId),
-    ({ serviceId }) => serviceId,
-  );
+  const tasksOf = Map.groupBy(work.tasks, ({ serviceId }) => serviceId);
   const services = judgeAll(work).map((judged): Mounter => {
     const { id, name } = judged.service;
     const spec = specOf.get(id) ?? {};
-    return { ...judged, name, spec, mounts: mountsOf(spec), tasks: placed.get(id) ?? [] };
+    const tasks = tasksOf.get(id)?.filter(({ isEnding, nodeId }) => !isEnding && nodeId) ?? [];
+    const writtenOffOn = [...writtenOff(managers.observed, tasksOf.get(id)).keys()];
+    return { ...judged, name, spec, mounts: mountsOf(spec), tasks, writtenOffOn };
   });
   const hosts = answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
   const silent = answers.flatMap((answer, index) =>

@@ -1,4 +1,4 @@
-/** Finds the machine that a backup is restored to, if none is named. Pure. */
+/** Finds the machine that a backup is restored to, if none is named, and the tasks that it cannot reach. Pure. */
 import { fitsOn } from "../../../swarm/stacks/spec.ts";
 import { haltOf, resumedSpec } from "../../../swarm/tasks/data-spec.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
@@ -53,6 +53,16 @@ export function homeOf(seen: Survey, backup: VolumeBackup, as: string | undefine
   });
 }
 
+/** Warnings of the services that may still serve a volume's former data from a node that is down. */
+export function outOfReach({ services }: Survey, volume: string, home: string): readonly string[] {
+  return services.flatMap((one) => {
+    const others = uses(one, { volume }) ? compressNames(one.writtenOffOn.filter((name) => name !== home)) : "";
+    return others
+      ? `${one.name} was last seen running on ${others}, which the swarm lists as down. Until that is repaired or switched off, ${one.name} may still serve there, and ${volume} is not restored there`
+      : [];
+  });
+}
+
 /** A machine that cannot be asked has the volume if one of its services runs there. */
 function refuseUnseen({ silent, managers }: Survey, owners: readonly Mounter[], volume: string): void {
   for (const { name, why } of silent) {
@@ -61,7 +71,7 @@ function refuseUnseen({ silent, managers }: Survey, owners: readonly Mounter[], 
       node?.status !== "down" && owners.find(({ tasks }) => tasks.some(({ nodeId }) => nodeId === node?.id));
     if (owner)
       throw new BeltError("guard.data", `${owner.name} uses ${volume} on ${name}, which cannot be asked: ${why}`, {
-        hint: `Repair ${name} and run the same command again, or choose another machine with --node. See what is wrong: belt status`,
+        hint: `Repair ${name} and run the same command again, or choose another machine with --node, which leaves ${owner.name} on its present data. See what is wrong: belt status`,
       });
   }
 }
