@@ -221,7 +221,7 @@ it("tasks whose data has survived keep running, and a stale twin takes nobody's 
   for (const node of ["mg1", "node1"])
     expect(await on(rig, node, `${volumes}; cat */_data/from`)).toBe(`${node}\n`.repeat(3));
 
-  await on(rig, "mg1", keeper("staging", "source=staging", "--constraint node.role==worker"));
+  await on(rig, "mg1", keeper("staging", "source=staging", "--constraint node.hostname==node1"));
   await expect.poll(() => tasksOn("node1"), patiently).toHaveLength(3);
   await on(rig, "node1", "docker volume rm db");
   await must(rig, "volume backup db");
@@ -241,11 +241,10 @@ it("tasks whose data has survived keep running, and a stale twin takes nobody's 
 
   await on(rig, "node1", "kill -STOP $(pidof dockerd)");
   await expect.poll(() => on(rig, "mg1", "docker node ls"), patiently).toMatch(/node1 +Down/);
-  await on(rig, "mg1", "docker service update --detach --constraint-rm node.role==worker staging");
-  await expect.poll(() => on(rig, "mg1", "docker ps -qf name=staging"), patiently).not.toBe("");
   const warned = await must(rig, "volume restore db --as staging --replace");
   expect(warned).toContain("staging was last seen running on node1, which the swarm lists as down");
   expect(await on(rig, "mg1", `cat ${folderOf("staging")}/from`)).toBe("mg1\n");
+  expect(await on(rig, "mg1", "docker ps -qf name=staging")).not.toBe("");
   await on(rig, "node1", "kill -CONT $(pidof dockerd)");
   await expect.poll(() => on(rig, "node1", "docker ps -qf name=staging"), patiently).toBe("");
 }, 900_000);

@@ -58,7 +58,7 @@ export function outOfReach({ services }: Survey, volume: string, home: string): 
   return services.flatMap((one) => {
     const others = uses(one, { volume }) ? compressNames(one.writtenOffOn.filter((name) => name !== home)) : "";
     return others
-      ? `${one.name} was last seen running on ${others}, which the swarm lists as down. Until that is repaired or switched off, ${one.name} may still serve there, and ${volume} is not restored there`
+      ? `${one.name} was last seen running on ${others}, which the swarm lists as down. It may still serve its former data there, unless you repair ${others} or switch it off`
       : [];
   });
 }
