@@ -365,6 +365,28 @@ describe("the data guard", () => {
     expect(await warnings(db(["other:/rows"]))).toEqual([expect.stringContaining(`is removed, and leaves ${size}`)]);
   });
 
+  it("finds the data of a stack that was removed, and comes back on another node", async () => {
+    await deploy({ db: db() }, volumes);
+    await world.with((one) => one.stacks.remove("shop", {}, signal));
+    const elsewhere = (more = {}) => ({ db: db(undefined, on("node2", more)) });
+    expect(await refusal(elsewhere(), volumes)).toMatchObject({
+      code: "guard.data",
+      message: expect.stringContaining("the constraints of shop_db move it away from volume shop_rows on node1"),
+    });
+    const sharing = { db: db(["rows:/rows", "other:/logs"], on("node2")), shipper: db(["other:/logs"], {}) };
+    expect((await refusal(sharing, volumes)).message).toContain("away from volume shop_rows on node1");
+    expect(await diff(elsewhere({ labels: { "belt.data": "disposable" } }), volumes)).toEqual([]);
+    expect(await deploy({ db: db() }, volumes)).toBe("");
+  });
+
+  it("lets a new service have a volume of the same name on a node of its own", async () => {
+    await deploy({ db: db() }, volumes);
+    const both = { db: db(), second: db(undefined, on("node2")) };
+    expect((await diff(both, volumes)).join()).not.toContain("move it away");
+    await world.with((one) => one.stacks.remove("shop", {}, signal));
+    expect(await deploy(both, volumes)).not.toContain("move it away");
+  });
+
   it("finds the data of a service without tasks", async () => {
     await deploy({ db: db() }, volumes);
     await deploy({ db: db(undefined, { replicas: 0, ...on("node1") }) }, volumes);

@@ -3,7 +3,7 @@ import { appendFile } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { deployDatabase, folderOf, must, on, patiently, pushPostgres, startClient } from "../support/database.ts";
-import { endingOf, openRig, type Rig } from "../support/rig.ts";
+import { endingOf, managersAndWorkers, openRig, type Rig } from "../support/rig.ts";
 
 let rig: Rig;
 let client: Awaited<ReturnType<typeof startClient>>;
@@ -118,4 +118,24 @@ it("follows a move, whose old copy is spare only while the new one has its data"
 it("goes down with a paused container", async () => {
   await docker("pause client");
   await must(rig, `down ${rig.name} --yes`);
+});
+
+it("does not come back on another node after its stack was removed, until all its volumes have followed", async () => {
+  await using own = await openRig("vol-return", managersAndWorkers(1));
+  await must(own, "up --yes");
+  await pushPostgres(own);
+  await deployDatabase(own);
+  await on(own, "node1", `echo precious >${folderOf("shop_files")}/file`);
+  await must(own, "stack rm shop --yes");
+
+  const onManager = (code: number) => deployDatabase(own, { constraints: ["node.hostname == mg1"] }, code);
+  for (const volume of ["shop_pg", "shop_files"]) {
+    const refusal = (await onManager(4)).replace(/\s+/g, " ");
+    expect(refusal).toMatch(
+      new RegExp(`move it away from .*volume ${volume}.* on node1.* belt volume move VOLUME NODE`),
+    );
+    await must(own, `volume move ${volume} mg1 --yes`);
+  }
+  await onManager(0);
+  expect(await on(own, "mg1", "docker exec $(docker ps -q) cat /files/file")).toBe("precious\n");
 });

@@ -117,7 +117,8 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
 
     // As the manual asks, the stack file follows the database to its new node.
     const pin = after.services?.db?.map((text) => /^node\.hostname ?== ?(.*)/.exec(text)?.[1]).find(Boolean);
-    env.DB_NODE = pin ?? (env.DB_NODE || after.machines.node1?.hostname);
+    const movedTo = command?.code === 0 && /Copy shop_data to (\S+): done/.exec(command.output)?.[1];
+    env.DB_NODE = pin ?? after.machines[movedTo]?.hostname ?? (env.DB_NODE || after.machines.node1?.hostname);
     if (world.features.includes("watcher") && line !== down) stage.keepWatching();
 
     const logins = {};

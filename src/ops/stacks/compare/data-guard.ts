@@ -103,6 +103,30 @@ async function homesOf(
   return allowed.length === 1 ? allowed : await nodesListing(disks, allowed, mounts);
 }
 
+/** Where a new service has data already, as after its stack was removed. Volumes that none of its own nodes has come first. */
+async function homesOfNew(
+  { plan, nodes, disks }: Guarded,
+  { spec, mayRunOn }: Subject,
+  mounts: readonly SpecMount[],
+): Promise<{ readonly homes: readonly SwarmNode[]; readonly mounts: readonly SpecMount[] }> {
+  const live = [...plan.live.services.values(), ...plan.live.otherServices].map((one) => one.spec);
+  const others = [...live, ...plan.desired.services].filter((other) => other !== spec);
+  const outOfReach = async (mount: SpecMount): Promise<readonly SwarmNode[]> => {
+    // The comparison of volumes looks for the external ones.
+    if (!(stackLabel in mount.labels) || (await nodesListing(disks, mayRunOn, [mount])).length > 0) return [];
+    // Members of a replica set often use one name, each for the data on its own node.
+    const sharers = others.filter((other) =>
+      mountsOf(other).some((one) => keepsData(one) && one.place === mount.place),
+    );
+    const unclaimed = nodes.filter((node) => !sharers.some((other) => fitsOn(other, node)));
+    return await nodesListing(disks, unclaimed, [mount]);
+  };
+  const found = await Promise.all(mounts.map(outOfReach));
+  const left = mounts.filter((_, index) => found[index]?.length);
+  if (left.length > 0) return { homes: [...new Set(found.flat())], mounts: left };
+  return { homes: await nodesListing(disks, mayRunOn, mounts), mounts };
+}
+
 async function movedAway(guarded: Guarded, subject: Subject): Promise<readonly Finding[]> {
   const { plan, disks } = guarded;
   const { name, spec, before, changed, runsOn, mayRunOn, isPlacedAnew, isRetried } = subject;
@@ -113,12 +137,15 @@ async function movedAway(guarded: Guarded, subject: Subject): Promise<readonly F
     );
   // A renamed service has the data of the one that it replaces.
   const holder = before ? name : plan.removes.find((other) => heldBy(other).length > 0);
-  const mounts = holder === undefined ? own : heldBy(holder);
+  const held = holder === undefined ? own : heldBy(holder);
   const startsAnew = isRetried || replacesTasks(changed) || (runsOn.length === 0 && isPlacedAnew);
-  if (modeOf(spec) !== "Replicated" || mounts.length === 0 || !(startsAnew || isPlacedAnew)) return [];
+  if (modeOf(spec) !== "Replicated" || held.length === 0 || !(startsAnew || isPlacedAnew)) return [];
   // An image that runs nowhere moves nothing, and has its own finding.
   if (mayRunOn.length === 0 && !runsOn.some((node) => hasPlatform(node, platformsIn(spec)))) return [];
-  const homes = await (holder === undefined ? nodesListing(disks, mayRunOn, mounts) : homesOf(guarded, holder, mounts));
+  const { homes, mounts } =
+    holder === undefined
+      ? await homesOfNew(guarded, subject, held)
+      : { homes: await homesOf(guarded, holder, held), mounts: held };
   const mayMove = startsAnew && mayRunOn.some((node) => isOpen(node) && !homes.includes(node));
   // Without tasks, a copy on a node that no longer fits may be an old one.
   const hasHome = plan.nodesOf(holder ?? name).length === 0 && homes.some((node) => fitsOn(spec, node));
