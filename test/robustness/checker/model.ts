@@ -103,8 +103,8 @@ function asksToEnd(line: string, service: string, before: Probe, world: World): 
   const isNamed = (machine: string) => wordsOf(line).includes(machine);
   if (isBalancer(service)) return isNamed(service) || before.answers.web.every(isNamed);
   // These commands promise to move the tasks that can move, except `stop`. A data disk is not copied: it waits for its next machine.
-  const canMove = service === "api" || (line.includes("--copy-volumes") && world.data !== "disk");
-  if (canMove && service !== "web" && !line.startsWith("stop") && !activeNodes(before).every(isNamed)) return false;
+  const canMove = service === "api" || (service === "db" && line.includes("--copy-volumes") && world.data !== "disk");
+  if (canMove && !line.startsWith("stop") && !activeNodes(before).every(isNamed)) return false;
   return before.answers[service].every(isNamed);
 }
 
