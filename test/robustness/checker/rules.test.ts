@@ -94,6 +94,7 @@ const cases = [
   [8, 'know "elm"', (h) => h.up.command.advice.push({ line: "evacuate elm", unknown: [] }), (h) => (h.up.command.advice[0].line = "docker node ps elm")],
   [8, "rejects its own advice", (h) => (advised(h.evacuate).command.code = 2)],
   [8, "rejects its own advice", (h) => Object.assign(advised(h.evacuate).command, { code: 2, output: "belt: cluster.yml has one problem\nnext: Set dns.zone.\n" }), (h) => [Object.assign(h.rm.checks[1], { output: "  fix: Set dns.zone.\n" }), delete h.evacuate.dryRun]],
+  [8, "rejects its own advice", (h) => [advised(h.evacuate).dryRun, h.evacuate.command].map((one) => Object.assign(one, { line: "stack rollback shop", code: 2 })), (h) => h.evacuate.command.advice.push({ line: "docker service rm shop_api", unknown: [] })],
   [8, "advises itself", (h) => Object.assign(advised(h.up).command, { code: 3, advice: [{ line: "up", unknown: [] }] }), (h) => h.up.troubles.push("partition")],
   [8, "did not heal", (h) => [leaveDown(h), advised(h.up)], (h) => (h.end.checks[1].output = "By hand: plug it in")],
   [9, "did not end", (h) => (h.backup.command.end += 400)],

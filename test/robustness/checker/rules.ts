@@ -147,7 +147,10 @@ export const rules: Readonly<Record<string, Rule>> = {
     const status = past.at(-2)?.checks.at(-1)?.output ?? "";
     const edit = /^belt: cluster\.yml has one problem$.*^next: ([^\n]+)/ms.exec(command?.output ?? "")?.[1];
     const wasWarned = status.includes("the cluster file cannot be read") || (edit && status.includes(`fix: ${edit}\n`));
-    if (step.advice !== undefined && command?.code === 2 && !wasWarned)
+    // As the manual says, a rollback across a change of mode leaves the outage to the user, and prints the commands for it.
+    const asksForRemoval =
+      /^stack rollback/.test(command?.line) && command.advice.some(({ line }) => line.startsWith("docker service rm"));
+    if (step.advice !== undefined && command?.code === 2 && !wasWarned && !asksForRemoval)
       yield `belt rejects its own advice: belt ${command.line}`;
     const [first] = command?.code ? command.advice.filter(({ line }) => !/^(status|report)/.test(line)) : [];
     if (step.advice !== undefined && first?.line === command?.line && first && entry.troubles.length === 0)
