@@ -49,6 +49,7 @@ export async function openStage(stack: AsyncDisposableStack, history: History, p
   for (const name of operators) execFileSync("ssh-keygen", ["-qt", "ed25519", "-N", "", "-f", `${root}/${name}`]);
 
   /** The team's repository. Each folder pulls it before a command, and pushes what belt has changed. */
+  const working: string[] = [];
   const files = {
     cluster: stringify(clusterFile(world, provider, servers)),
     stack: stringify(stackFile(world, servers)),
@@ -96,7 +97,11 @@ export async function openStage(stack: AsyncDisposableStack, history: History, p
   async function belt({ line, folder = "first", meanwhile }: Step, toText = (text: string) => text): Promise<Command> {
     const [cwd, pulled, at] = [`${root}/${folder}`, files.cluster, now()];
     mkdirSync(`${cwd}/.belt`, { recursive: true });
-    for (const [name, text] of Object.entries(files)) writeFileSync(`${cwd}/${name}.yml`, text);
+    // A command that is still at work in this folder may have edited the cluster file.
+    const isInUse = working.includes(folder);
+    for (const [name, text] of Object.entries(files))
+      if (name !== "cluster" || !isInUse) writeFileSync(`${cwd}/${name}.yml`, text);
+    working.push(folder);
     let printed = "";
     const { signal, kill, ended } = start(`--yes ${line}`, cwd, (text) => (printed += text));
     let extra = 0;
@@ -107,6 +112,7 @@ export async function openStage(stack: AsyncDisposableStack, history: History, p
     const timers = [setTimeout(atLimit, limits.command * 1000)];
     if (meanwhile?.signal) timers.push(setTimeout(signal, meanwhile.after * 1000, meanwhile.signal));
     const [code, end, output] = [await ended, now(), toText(printed)];
+    working.splice(working.indexOf(folder), 1);
     timers.forEach(clearTimeout);
     stop.throwIfAborted();
     const written = readFileSync(`${cwd}/cluster.yml`, "utf8");
