@@ -375,16 +375,52 @@ describe("the data guard", () => {
     });
     const sharing = { db: db(["rows:/rows", "other:/logs"], on("node2")), shipper: db(["other:/logs"], {}) };
     expect((await refusal(sharing, volumes)).message).toContain("away from volume shop_rows on node1");
+    const Mountpoint = volumePath("shop_rows");
+    const empty = { paths: { [Mountpoint]: {} }, volumes: [{ Name: "shop_rows", Driver: "local", Mountpoint }] };
+    changeMachine("node2", empty);
+    expect((await refusal(elsewhere(), volumes)).message).toContain("away from volume shop_rows on node1");
     expect(await diff(elsewhere({ labels: { "belt.data": "disposable" } }), volumes)).toEqual([]);
     expect(await deploy({ db: db() }, volumes)).toBe("");
+  });
+
+  const startsEmpty = "shop_db starts without volume shop_rows on node1, a node that it cannot run on";
+
+  it.each([
+    ["a writer without constraints", { shipper: db(undefined, {}) }],
+    ["a service that reads it there", { backup: db(["rows:/rows:ro"]) }],
+  ])("only warns a new service of a volume that may belong to %s", async (_, others) => {
+    await deploy({ old: db(), ...others }, volumes);
+    await deploy(others, volumes, "shop", { prune: true });
+    const warned = (await diff({ db: db(undefined, on("node2")), ...others }, volumes)).join();
+    expect(warned).toContain(startsEmpty);
+    const constraints = [/make (\S+) its constraint/.exec(warned)[1]];
+    const advised = await diff({ db: db(undefined, { placement: { constraints } }), ...others }, volumes);
+    expect(advised.join()).not.toContain("without volume");
+    expect(await deploy({ db: db(undefined, on("node2")), ...others }, volumes)).toContain(startsEmpty);
+  });
+
+  it("only warns a new service of a volume that its stack has not made", async () => {
+    const Mountpoint = volumePath("shop_rows");
+    changeMachine("node1", {
+      paths: { [Mountpoint]: { kiB: 2048 } },
+      volumes: [{ Name: "shop_rows", Driver: "local", Mountpoint }],
+    });
+    expect(await deploy({ db: db(undefined, on("node2")) }, volumes)).toContain(startsEmpty);
+  });
+
+  it("warns a service that was created without replicas when it gets its first", async () => {
+    await deploy({ db: db() }, volumes);
+    await world.with((one) => one.stacks.remove("shop", {}, signal));
+    expect(await deploy({ db: db(undefined, { replicas: 0, ...on("node2") }) }, volumes)).toBe("");
+    expect(await deploy({ db: db(undefined, on("node2")) }, volumes)).toContain(startsEmpty);
   });
 
   it("lets a new service have a volume of the same name on a node of its own", async () => {
     await deploy({ db: db() }, volumes);
     const both = { db: db(), second: db(undefined, on("node2")) };
-    expect((await diff(both, volumes)).join()).not.toContain("move it away");
+    expect((await diff(both, volumes)).join()).not.toMatch(/move it away|starts without/);
     await world.with((one) => one.stacks.remove("shop", {}, signal));
-    expect(await deploy(both, volumes)).not.toContain("move it away");
+    expect(await deploy(both, volumes)).not.toMatch(/move it away|starts without/);
   });
 
   it("finds the data of a service without tasks", async () => {

@@ -1,11 +1,11 @@
-import { type Holding, isBelow, titleOf } from "../../../core/data/holdings.ts";
+import { type Holding, isBelow, titleOf, type User } from "../../../core/data/holdings.ts";
 import { isNotedOn } from "../../../core/data/homes.ts";
 import { guardLabelOf, isSourceOf, mountsOf, type SpecMount } from "../../../core/data/mounts.ts";
 import { type Copy, describeCopies, isCurrentCopy } from "../../../core/data/twins.ts";
 import { onMachines } from "../../../core/hosts/on-machines.ts";
 import type { SwarmNode } from "../../../swarm/engine.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
-import { fitsOn, labelOf, modeOf, stackLabel } from "../../../swarm/stacks/spec.ts";
+import { fitsOn, labelOf, modeOf, nameOf, stackLabel } from "../../../swarm/stacks/spec.ts";
 import { dataLabel } from "../../../swarm/tasks/moving.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { hasPlatform, platformsIn } from "../../../swarm/tasks/platforms.ts";
@@ -26,6 +26,15 @@ export interface Guarded {
   readonly disks: Disks;
   /** Whether the cluster file or the command lets services leave their nodes. */
   readonly mayMove: boolean;
+}
+
+/** Where a volume is looked for. */
+interface Search {
+  readonly mount: SpecMount;
+  readonly fitting: readonly SwarmNode[];
+  readonly excluded: readonly SwarmNode[];
+  /** Whether the service neither exists nor replaces one that does. */
+  readonly isNew: boolean;
 }
 
 /** Finds the data that services part from: they start on another node, mount something else, or come back under another name. */
@@ -56,7 +65,7 @@ async function dataOf(
   disks: Disks,
   nodes: readonly SwarmNode[],
   { service, mounts, measures }: { service?: string; mounts: readonly SpecMount[]; measures: boolean },
-): Promise<readonly { readonly node: SwarmNode; readonly text: string }[]> {
+): Promise<readonly { readonly node: SwarmNode; readonly text: string; readonly users: readonly User[] }[]> {
   const isOf = ({ kind, name, users }: Holding, mount: SpecMount): boolean =>
     mount.kind === "anonymous"
       ? kind === "anonymous" && users.some((user) => user.name === service && user.mount.target === mount.target)
@@ -67,7 +76,8 @@ async function dataOf(
   const answers = await askEach(mounts.length > 0 ? nodes : [], (node) => disks.data(node, only, measures));
   return answers.flatMap(({ node, answer }) => {
     const what = answer?.map(sized).join(", ") ?? `any data in ${mounts.map(({ title }) => title).join(", ")}`;
-    return what === "" ? [] : { node, text: `${what} on ${machineNameOf(node)}` };
+    const users = answer?.flatMap((holding) => holding.users) ?? [];
+    return what === "" ? [] : { node, text: `${what} on ${machineNameOf(node)}`, users };
   });
 }
 
@@ -103,32 +113,8 @@ async function homesOf(
   return allowed.length === 1 ? allowed : await nodesListing(disks, allowed, mounts);
 }
 
-/** Where a new service has data already, as after its stack was removed. Volumes that none of its own nodes has come first. */
-async function homesOfNew(
-  { plan, nodes, disks }: Guarded,
-  { spec, mayRunOn }: Subject,
-  mounts: readonly SpecMount[],
-): Promise<{ readonly homes: readonly SwarmNode[]; readonly mounts: readonly SpecMount[] }> {
-  const live = [...plan.live.services.values(), ...plan.live.otherServices].map((one) => one.spec);
-  const others = [...live, ...plan.desired.services].filter((other) => other !== spec);
-  const outOfReach = async (mount: SpecMount): Promise<readonly SwarmNode[]> => {
-    // The comparison of volumes looks for the external ones.
-    if (!(stackLabel in mount.labels) || (await nodesListing(disks, mayRunOn, [mount])).length > 0) return [];
-    // Members of a replica set often use one name, each for the data on its own node.
-    const sharers = others.filter((other) =>
-      mountsOf(other).some((one) => keepsData(one) && one.place === mount.place),
-    );
-    const unclaimed = nodes.filter((node) => !sharers.some((other) => fitsOn(other, node)));
-    return await nodesListing(disks, unclaimed, [mount]);
-  };
-  const found = await Promise.all(mounts.map(outOfReach));
-  const left = mounts.filter((_, index) => found[index]?.length);
-  if (left.length > 0) return { homes: [...new Set(found.flat())], mounts: left };
-  return { homes: await nodesListing(disks, mayRunOn, mounts), mounts };
-}
-
 async function movedAway(guarded: Guarded, subject: Subject): Promise<readonly Finding[]> {
-  const { plan, disks } = guarded;
+  const { plan, nodes, disks } = guarded;
   const { name, spec, before, changed, runsOn, mayRunOn, isPlacedAnew, isRetried } = subject;
   const own = subject.mounts.filter((mount) => keepsData(mount) && mount.kind !== "anonymous");
   const heldBy = (service: string): readonly SpecMount[] =>
@@ -142,15 +128,14 @@ async function movedAway(guarded: Guarded, subject: Subject): Promise<readonly F
   if (modeOf(spec) !== "Replicated" || held.length === 0 || !(startsAnew || isPlacedAnew)) return [];
   // An image that runs nowhere moves nothing, and has its own finding.
   if (mayRunOn.length === 0 && !runsOn.some((node) => hasPlatform(node, platformsIn(spec)))) return [];
-  const { homes, mounts } =
-    holder === undefined
-      ? await homesOfNew(guarded, subject, held)
-      : { homes: await homesOf(guarded, holder, held), mounts: held };
+  const fitting = nodes.filter((node) => fitsOn(spec, node));
+  const homes = await (holder === undefined ? nodesListing(disks, fitting, held) : homesOf(guarded, holder, held));
   const mayMove = startsAnew && mayRunOn.some((node) => isOpen(node) && !homes.includes(node));
+  const isIdle = plan.nodesOf(holder ?? name).length === 0;
   // Without tasks, a copy on a node that no longer fits may be an old one.
-  const hasHome = plan.nodesOf(holder ?? name).length === 0 && homes.some((node) => fitsOn(spec, node));
+  const hasHome = isIdle && homes.some((node) => fitsOn(spec, node));
   const atRisk = homes.filter((node) => (fitsOn(spec, node) ? mayMove : !hasHome));
-  const found = (await dataOf(disks, atRisk, { mounts, measures: false })).map(async ({ node, text }) =>
+  const found = (await dataOf(disks, atRisk, { mounts: held, measures: false })).map(async ({ node, text }) =>
     fitsOn(spec, node)
       ? finding(
           // Nobody expects a restart to move a service.
@@ -160,9 +145,53 @@ async function movedAway(guarded: Guarded, subject: Subject): Promise<readonly F
           `${name} may start on another node, without ${text}`,
           `To keep the service on that node, add the constraint node.hostname==${node.hostname}${plan.isInPlace ? " first." : ""}`,
         )
-      : await sentAway(disks, subject, { home: node, text, mounts }),
+      : await sentAway(disks, subject, { home: node, text, mounts: held }),
   );
-  return await Promise.all(found);
+  const excluded = nodes.filter((node) => !fitting.includes(node) && !homes.includes(node));
+  const lacked = (isIdle && isPlacedAnew ? held : []).map((mount) =>
+    onlyOnExcluded(guarded, subject, { mount, fitting, excluded, isNew: holder === undefined }),
+  );
+  return (await Promise.all([...found, ...lacked])).flat();
+}
+
+/** A service without tasks has data in a volume on none of its own nodes, but on another, as after its stack was removed. */
+async function onlyOnExcluded(
+  { plan, disks }: Guarded,
+  subject: Subject,
+  { mount, fitting, excluded, isNew }: Search,
+): Promise<readonly Finding[]> {
+  const { name } = subject;
+  const stack = mount.labels[stackLabel];
+  // The comparison of volumes looks for the external ones.
+  if (stack === undefined || excluded.length === 0) return [];
+  const mounts = [mount];
+  const hasFiles = async (node: SwarmNode): Promise<boolean> =>
+    disks.isSilent(node) || (await locate(disks, [node], mounts)).copies.length > 0;
+  // A service that only reads the volume leaves an empty one wherever it runs.
+  const own = await askEach(await nodesListing(disks, fitting, mounts), hasFiles);
+  if (own.some(({ answer }) => answer)) return [];
+  const live = [...plan.live.services.values(), ...plan.live.otherServices].map((one) => one.spec);
+  const writers = [...live, ...plan.desired.services].filter(
+    (other) => nameOf(other) !== name && mountsOf(other).some((one) => keepsData(one) && one.place === mount.place),
+  );
+  // Members of a replica set often use one name, each for the data on its own node.
+  const members = writers.filter((other) => !fitting.some((node) => fitsOn(other, node)));
+  const unclaimed = excluded.filter((node) => !members.some((other) => fitsOn(other, node)));
+  const found = (await nodesListing(disks, unclaimed, mounts)).map(async (node) => {
+    const [data] = await dataOf(disks, [node], { mounts, measures: false });
+    // Files that others only read count as nobody's data, but this service may have written them.
+    if (!data && !(await hasFiles(node))) return [];
+    const volumes = (await disks.volumes(node))?.filter((one) => isSourceOf(mount, one.name)) ?? [];
+    const isOwn =
+      data?.users.every((user) => user.name === name) &&
+      volumes.every(({ labels }) => labels[stackLabel] === stack) &&
+      !writers.some((other) => fitsOn(other, node));
+    if (isNew && data && isOwn) return await sentAway(disks, subject, { home: node, text: data.text, mounts });
+    const message = `${name} starts without ${mount.title} on ${machineNameOf(node)}, a node that it cannot run on`;
+    const fix = `Nothing is deleted there. If that is its data, make node.hostname==${node.hostname} its constraint.`;
+    return warning("data.moved-away", name, message, fix);
+  });
+  return (await Promise.all(found)).flat();
 }
 
 /** A service must leave the node with its data. That passes if each node that it may go to has a copy with the same last write. */
