@@ -247,6 +247,7 @@ it("tasks whose data has survived keep running, and a stale twin takes nobody's 
   expect(await on(rig, "mg1", "docker ps -qf name=staging")).not.toBe("");
   await on(rig, "node1", "kill -CONT $(pidof dockerd)");
   await expect.poll(() => on(rig, "node1", "docker ps -qf name=staging"), patiently).toBe("");
+  expect(await must(rig, /check where it runs: belt (.*)/.exec(warned)[1])).toMatch(/staging\.1 .*mg1 .*running/i);
 }, 900_000);
 
 it("a pinned service waits when its machine is made again, and follows its backup when that is lost for good", async () => {

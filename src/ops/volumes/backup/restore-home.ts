@@ -54,11 +54,11 @@ export function homeOf(seen: Survey, backup: VolumeBackup, as: string | undefine
 }
 
 /** Warnings of the services that may still serve a volume's former data from a node that is down. */
-export function outOfReach({ services }: Survey, volume: string, home: string): readonly string[] {
+export function stillServing({ services }: Survey, volume: string, home: string): readonly string[] {
   return services.flatMap((one) => {
     const others = uses(one, { volume }) ? compressNames(one.writtenOffOn.filter((name) => name !== home)) : "";
     return others
-      ? `${one.name} was last seen running on ${others}, which the swarm lists as down. It may still serve its former data there, unless you repair ${others} or switch it off`
+      ? `${one.name} was last seen running on ${others}, which the swarm lists as down. It may still serve its former data there. Once you have repaired or removed ${others}, check where it runs: ${belt("ps", one.name)}`
       : [];
   });
 }

@@ -19,7 +19,7 @@ import { canLoad } from "./load.ts";
 import { boundPath, isLoneDump, isOn, isWaiting, mountsWith, uses } from "./owners.ts";
 import type { VolumeBackup } from "./restic.ts";
 import { describeBackup, meantAmong } from "./restore-choice.ts";
-import { homeOf, outOfReach } from "./restore-home.ts";
+import { homeOf, stillServing } from "./restore-home.ts";
 import { type PathSite, pathSite, requireRoom, type Site, volumeSite } from "./site.ts";
 
 /** What to restore, and where. Without `volumes`: each volume and bind mount of a service that has a backup. */
@@ -145,7 +145,7 @@ export async function planDeliveries(
     const writtenOn = backup.architecture ?? (origin && (await architectureOf(origin, signal)));
     if (backup.method !== "dump")
       await warnOfArchitecture(context, { volumes: [backup.volume], writtenOn, to: host }, signal);
-    for (const message of outOfReach(seen, name, host.name)) note(message);
+    for (const message of stillServing(seen, name, host.name)) note(message);
     if (loader && isLoneDump({ volume: name }))
       note(`${loader.name} loads ${name} while its clients can reach it. Stop them first, or their writes may be lost`);
     if (loader && backup.service && backup.service !== loader.name)
