@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { belt } from "../../cli/fakes.ts";
+import { adviceAfter } from "../steps/repair.ts";
 import { printedCommands, unknownWords } from "./advice.ts";
 
 it.each([
@@ -23,4 +24,12 @@ it.each([
   expect(await unknownWords(line, async (command) => (await belt(["help", ...command.split(" ")])).stdout)).toEqual(
     unknown,
   );
+});
+
+it.each([
+  ["remove mg[1,3] (not in the cluster file)", ["up --allow-remove"]],
+  ["replace node1 (size 1gb, not 2gb)", []],
+])("confirms only removals when up would %s", (change, advice) => {
+  const output = `belt: this would ${change}; nothing was changed\nnext: Confirm with --allow-remove, or change the cluster file.\n`;
+  expect(adviceAfter({ command: { line: "up", code: 4, output, advice: [] }, checks: [] })).toEqual(advice);
 });

@@ -25,6 +25,9 @@ export function adviceAfter({ command, checks }: Entry): readonly string[] {
           !/ (ls|ps|status|show|inspect|logs|backups|journalctl|--help)\b|^watch$|'du |[ =][A-Z]{3,}\b|…/.test(line),
       )
       .map((line) => (line.startsWith("stack deploy") && !line.includes(" -c ") ? deploy : line));
+  // An interrupted `scale` leaves machines that the file no longer has.
+  if (command?.line === "up" && /this would remove .*\n.*Confirm with --allow-remove/.test(command.output))
+    return ["up --allow-remove"];
   const own = command?.code === 0 ? [] : worthTrying(command);
   return own.length > 0 ? own : worthTrying(checks.at(-1));
 }
