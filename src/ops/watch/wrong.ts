@@ -10,6 +10,9 @@ import type { Timers } from "./timers.ts";
 /** How long a condition lasts before it is alerted, unless the decision has its own time, in milliseconds. */
 export const alertAfterMs = 120_000;
 
+/** How long a service must be well before its alert ends, in milliseconds: a new task that will crash runs for a moment. */
+const provenMs = 60_000;
+
 /** What a round knows beside its decision. */
 interface Known {
   readonly health: readonly Condition[];
@@ -88,6 +91,7 @@ export function wrongIn({ alerts, watched, due, lasting }: Decision, known: Know
       subjects.has(subject) ||
       isUnseen(subject) ||
       (outage.length > 0 && subject.startsWith("balancer ")) ||
-      (areBackupsUnknown && subject.startsWith("backup ")),
+      (areBackupsUnknown && subject.startsWith("backup ")) ||
+      (subject.startsWith("services ") && timers.ageMs(`well ${subject}`) < provenMs),
   };
 }

@@ -4,14 +4,16 @@ import { Timers } from "../../../src/ops/watch/timers.ts";
 import { wrongIn } from "../../../src/ops/watch/wrong.ts";
 import { belt, problem, unknown, warning } from "../../../src/util/finding.ts";
 
+function round(timers, nowMs, findings) {
+  timers.advance(nowMs);
+  const decision = { alerts: new Map(), watched: [], due: [], lasting: [] };
+  return wrongIn(decision, { health: findings.map(conditionOf), more: [], lasting: [] }, timers);
+}
+
 /** What is wrong in rounds that are a minute apart, each with these findings. */
 function rounds(...all) {
   const timers = new Timers();
-  const decision = { alerts: new Map(), watched: [], due: [], lasting: [] };
-  return all.map((findings, minute) => {
-    timers.advance(minute * 60_000);
-    return wrongIn(decision, { health: findings.map(conditionOf), more: [], lasting: [] }, timers);
-  });
+  return all.map((findings, minute) => round(timers, minute * 60_000, findings));
 }
 
 const stopped = problem("balancer.proxy-stopped", ["lb1"], "stopped", belt("up"));
@@ -39,7 +41,17 @@ it.for([
   const [, , due, unsure, over] = rounds([found], [unseen], [found], [unseen], []);
   expect(due.conditions.size).toBe(1);
   const [key] = due.conditions.keys();
-  expect([unsure.lasts(key), over.lasts(key)]).toEqual([true, false]);
+  expect([unsure.lasts(key), over.lasts(key)]).toEqual([true, name === "services"]);
+});
+
+it("a service's alert ends only once the service has been well for a minute without a break", () => {
+  const short = problem("services.short", "api", "api runs 0 of 1 tasks", belt("docker service ps api"));
+  const timers = new Timers();
+  const [key] = round(timers, 0, [short]).urgent;
+  const lasts = [[], [], [short], [], [], []].map((findings, index) =>
+    round(timers, (index + 1) * 30_000, findings).lasts(key),
+  );
+  expect(lasts).toEqual([true, true, true, true, true, false]);
 });
 
 it("what a rollout does to one of the balancer's machines or targets is not urgent", () => {
