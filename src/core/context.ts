@@ -90,6 +90,11 @@ export function mayHaveDisks({ spec, journal }: Pick<ClusterContext, "journal" |
   return spec.hasDisks ?? journal.state.places.values().some((place) => "key" in place && place.key === "disks");
 }
 
+/** Whether a machine's provider can switch it off and on. That of existing hosts cannot. */
+export async function hasPowerSwitch({ fleet }: Pick<ClusterContext, "fleet">, machine: Machine): Promise<boolean> {
+  return (await fleet.open(machine.provider)).provider.power !== undefined;
+}
+
 /** All existing machines of the cluster by name, as their providers list them. Also settles the cluster's provider defaults. */
 export async function machinesByName(
   context: Pick<ClusterContext, "fleet" | "journal" | "spec" | "id">,

@@ -362,6 +362,18 @@ describe("earlier crashes are no excuse", () => {
     expect(await errorOf(world.restart(["node2"]))).toBeUndefined();
   });
 
+  it("and the way to test the machine again needs no power switch", async () => {
+    await using world = await open([{ on: "node1", service: "api", constraints: ["node.id==node1-id"] }]);
+    breakRestarted(world);
+    await errorOf(world.restart(["node1"]));
+    world.watch(() => {});
+    const { message } = await errorOf(world.restart(["node2"]));
+    expect(message).toContain("to test the machine again: belt restart --engine node1");
+    world.crash("api", []);
+    expect(await errorOf(world.restart(["node1"], { engineOnly: true }))).toBeUndefined();
+    expect(await errorOf(world.restart(["node2"]))).toBeUndefined();
+  });
+
   it.for([
     [20, 30],
     [50, 60],

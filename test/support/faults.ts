@@ -41,8 +41,8 @@ export interface FaultCase {
 const watched = "watch: {}\n";
 
 /** Machines of the local provider. */
-export async function localScene(): Promise<Scene> {
-  const rig = await openRig("faults", `${watched}${managersAndWorkers(1)}`);
+export async function localScene(name = "faults"): Promise<Scene> {
+  const rig = await openRig(name, `${watched}${managersAndWorkers(1)}`);
   const ended = endingOf(await rig.up());
   if (ended !== "done") await rig[Symbol.asyncDispose]();
   expect(ended).toBe("done");

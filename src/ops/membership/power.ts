@@ -1,4 +1,11 @@
-import { type ClusterContext, emit, type HostKeeper, type LiveCluster, machinesByName } from "../../core/context.ts";
+import {
+  type ClusterContext,
+  emit,
+  type HostKeeper,
+  hasPowerSwitch,
+  type LiveCluster,
+  machinesByName,
+} from "../../core/context.ts";
 import { nodesByMachine } from "../../core/observe/identity.ts";
 import { managerOrNone } from "../../core/observe/leader.ts";
 import { managerAmong, managerNow } from "../../core/observe/manager-client.ts";
@@ -207,12 +214,11 @@ export async function undrain(context: LiveCluster, seen: Observed["nodes"], sig
 
 /** Refuses machines whose provider has no power switch. @throws BeltError `usage.invalid` with what to do instead. */
 export async function requirePower(
-  { fleet }: Pick<ClusterContext, "fleet">,
+  context: Pick<ClusterContext, "fleet">,
   action: PowerAction,
   targets: readonly PresentView[],
 ): Promise<void> {
-  for (const { machine } of targets)
-    if (!(await fleet.open(machine.provider)).provider.power) throw powerless(machine, action);
+  for (const { machine } of targets) if (!(await hasPowerSwitch(context, machine))) throw powerless(machine, action);
 }
 
 /** A machine, and its node if the swarm is to stop its tasks. */

@@ -3,6 +3,7 @@ import {
   answerDeadlineMs,
   type ClusterContext,
   type EngineContext,
+  hasPowerSwitch,
   type LiveCluster,
   reach,
 } from "../../core/context.ts";
@@ -83,7 +84,7 @@ async function inspectOne(
   machine: Machine | undefined,
   signal: AbortSignal,
 ): Promise<ManagerProbe> {
-  const hasPower = machine !== undefined && (await context.fleet.open(machine.provider)).provider.power !== undefined;
+  const hasPower = machine !== undefined && (await hasPowerSwitch(context, machine));
   const wasRestarted = restartFailed(context.journal.state, name);
   const probe = { name, machine, isUnmanaged: false, hasPower, wasRestarted, answers: false, swarm: undefined };
   if (machine?.state.kind === "failed" && isBeltError(machine.state.error, "ssh.auth-refused"))

@@ -270,7 +270,7 @@ async function checkFailing(
   };
   const what = (): string => `the new task of ${service} has yet to stay up`;
   if (await areSteady(context, { serviceIds: [failing.serviceId], ms: 0, holdMs, what, areWell }, signal)) return;
-  const message = `tasks of ${service} failed on ${name}, and none is running there now (to test the machine again: belt restart ${name})`;
+  const message = `tasks of ${service} failed on ${name}, and none is running there now (to test the machine again: belt restart --engine ${name})`;
   throw new BeltError("guard.unhealthy", message);
 }
 

@@ -1,4 +1,4 @@
-import type { ClusterContext, EngineContext } from "../../../core/context.ts";
+import { type ClusterContext, type EngineContext, hasPowerSwitch } from "../../../core/context.ts";
 import { machinesIn, type Observed } from "../../../core/observe/observed.ts";
 import { readingDeadlineMs } from "../../../core/observe/query-swarm.ts";
 import type { PresentView } from "../../../core/plan/pick.ts";
@@ -44,12 +44,11 @@ export async function accessFault(
   if (isSpokenTo(error))
     return fault("port.refused", [name], `${name} is not accepting SSH connections`, { ...byHand(hint), cause: said });
   const neighbor = await fromNeighbor(context, view, observed, signal);
-  const { power } = (await context.fleet.open(machine.provider)).provider;
   return judgeSilence({
     ...view,
     error,
     neighbor,
-    hasPower: power !== undefined,
+    hasPower: await hasPowerSwitch(context, machine),
     waitedMs: context.deps.clock.answerTimeoutMs ?? 0,
   });
 }

@@ -1,7 +1,8 @@
 import type { LiveCluster } from "../../../core/context.ts";
-import { emit } from "../../../core/context.ts";
+import { emit, hasPowerSwitch } from "../../../core/context.ts";
 import { conclude } from "../../../core/run/outcome.ts";
 import { RunResults } from "../../../core/run/results.ts";
+import type { Machine } from "../../../providers/provider.ts";
 import type { Outcome } from "../../../state/result.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { refusal } from "../../../util/finding.ts";
@@ -100,7 +101,7 @@ async function decide(
     ({ volumes, from, to }) => volumes.includes(volume) && [from, to].includes(wish.to),
   );
   if (begun?.from === wish.to && begun.stage === "starting" && !holdsAll(seen, begun))
-    requireGivenUp(seen, begun, wish);
+    await requireGivenUp(context, seen, begun, wish);
   if (begun) return { move: begun };
   refuseMoving(seen, [volume]);
   const [to, from] = [hostOf(seen, wish.to), await sourceOf(seen, wish, signal)];
@@ -121,15 +122,16 @@ function holdsAll({ hosts }: Survey, { to, volumes }: Move): boolean {
 }
 
 /** A machine that only does not answer may still run the services. */
-function requireGivenUp(
+async function requireGivenUp(
+  context: LiveCluster,
   { managers, silent }: Survey,
   { to, from, volumes }: Move,
   { allowDataLoss }: VolumeMove,
-): void {
+): Promise<void> {
   const { machine } = managers.observed.machines.find(({ name }) => name === to) ?? {};
   const mayRun = machine?.state.kind !== "stopped" && silent.some(({ name }) => name === to);
   if (allowDataLoss && !mayRun) return;
-  const anyway = `${mayRun ? `belt stop ${to} && ` : ""}${moveCommand({ volumes, to: from })} --allow-data-loss`;
+  const anyway = `${mayRun && machine ? `${await wayToEnd(context, machine)} && ` : ""}${moveCommand({ volumes, to: from })} --allow-data-loss`;
   throw new BeltError(
     "guard.data",
     `the newest data of ${volumes.join(", ")} may be on ${to}, where belt cannot read it`,
@@ -137,6 +139,13 @@ function requireGivenUp(
       hint: `Bring ${to} back. To go back to the old copy, without what was written since: ${anyway}`,
     },
   );
+}
+
+/** Without a power switch, belt never sees that a machine is off: only that it is gone. */
+async function wayToEnd(context: LiveCluster, machine: Machine): Promise<string> {
+  const { name, given } = machine;
+  if (given) return `switch ${name} off, then run belt release ${name} --force --allow-data-loss`;
+  return (await hasPowerSwitch(context, machine)) ? `belt stop ${name}` : `belt rm ${name} --allow-data-loss`;
 }
 
 async function sourceOf(seen: Survey, { volume, from, to }: VolumeMove, signal: AbortSignal): Promise<VolumeHost> {
