@@ -14,3 +14,14 @@ it("names the role that a joining machine already has, and the command that chan
     await shop.must(line);
   }
 });
+
+it("names the command that joins a machine, if a change needs it to be a node", async () => {
+  await using shop = await openShop();
+  for (const line of ["swarm activate", "swarm drain", "swarm promote", "swarm demote", "evacuate"]) {
+    await shop.must("swarm leave node1 --yes");
+    const { code, output } = await shop.run(`${line} node1 --yes`);
+    expect([code, output]).toEqual([2, expect.stringContaining("node1 is not a node of the swarm")]);
+    await shop.must(`${/next: To join it: belt (.*)/.exec(output)[1]} --yes`);
+    await shop.must(`${line} node1 --yes`);
+  }
+});

@@ -26,11 +26,11 @@ export function pickViews(names: readonly MachineName[], views: readonly Machine
 }
 
 /** A machine's node. @throws BeltError `usage.invalid` for a machine outside the swarm. */
-export function nodeOf({ name, node }: PresentView): NonNullable<PresentView["node"]> {
+export function nodeOf({ name, node, role }: PresentView): NonNullable<PresentView["node"]> {
   if (node) return node;
   throw new BeltError("usage.invalid", `${name} is not a node of the swarm`, {
     reason: "not-applicable",
-    hint: "List the nodes: belt swarm status",
+    hint: role === "manager" || role === "worker" ? "To join it: belt up" : "List the nodes: belt swarm status",
   });
 }
 

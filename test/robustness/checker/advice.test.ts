@@ -33,3 +33,11 @@ it.each([
   const output = `belt: this would ${change}; nothing was changed\nnext: Confirm with --allow-remove, or change the cluster file.\n`;
   expect(adviceAfter({ command: { line: "up", code: 4, output, advice: [] }, checks: [] })).toEqual(advice);
 });
+
+it.each([
+  [["up", "swarm activate node1"], ["up"]],
+  [["swarm activate node1"], ["swarm activate node1"]],
+])("repeats a rejected command only if its error names no other step: %j", (lines, expected) => {
+  const command = { line: "swarm activate node1", code: 2, output: "", advice: lines.map((line) => ({ line })) };
+  expect(adviceAfter({ command, checks: [] })).toEqual(expected);
+});

@@ -29,6 +29,8 @@ export function adviceAfter({ command, checks }: Entry): readonly string[] {
   if (command?.line === "up" && /this would remove .*\n.*Confirm with --allow-remove/.test(command.output))
     return ["up --allow-remove"];
   const own = command?.code === 0 ? [] : worthTrying(command);
+  // A command that was rejected is repeated only after the step that its error names.
+  if (command?.code === 2 && own.length > 1) return own.filter((line) => line !== command.line);
   return own.length > 0 ? own : worthTrying(checks.at(-1));
 }
 
