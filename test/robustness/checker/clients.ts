@@ -29,9 +29,11 @@ export function startClients({ machines, now, password, emptyDatabase }) {
     for (const name of ["lb1", "lb2"]) record(name, balancers[name] ?? []);
   }
 
-  async function query(sql: string): Promise<string | undefined> {
-    if (!database) return undefined;
-    const env = { PATH: process.env["PATH"], PGHOST: database.address, PGUSER: "postgres", PGPASSWORD: password };
+  const findDatabase = async () => database ?? (await answering(await machines(), 5432, listens))[0];
+
+  async function query(server: typeof database, sql: string): Promise<string | undefined> {
+    if (!server) return undefined;
+    const env = { PATH: process.env["PATH"], PGHOST: server.address, PGUSER: "postgres", PGPASSWORD: password };
     return await promisify(execFile)("psql", ["-XAtqc", sql], { env, timeout: 5000 }).then(
       ({ stdout }) => stdout,
       () => undefined,
@@ -39,8 +41,9 @@ export function startClients({ machines, now, password, emptyDatabase }) {
   }
 
   async function insert(): Promise<void> {
-    database ??= (await answering(await machines(), 5432, listens))[0];
+    database = await findDatabase();
     const count = await query(
+      database,
       `create table if not exists rows (n int); insert into rows values (${++row}); select count(*) from rows`,
     );
     if (count === "1\n" && acknowledged.size > 0) emptyDatabase.push(now());
@@ -60,7 +63,7 @@ export function startClients({ machines, now, password, emptyDatabase }) {
     },
     async missingRows(): Promise<readonly number[] | undefined> {
       const expected = [...acknowledged];
-      const stored = (await query("select n from rows"))?.split("\n").map(Number);
+      const stored = (await query(await findDatabase(), "select n from rows"))?.split("\n").map(Number);
       return stored && expected.filter(([n]) => !stored.includes(n)).map(([, at]) => at);
     },
     async [Symbol.asyncDispose]() {

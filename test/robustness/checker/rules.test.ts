@@ -66,6 +66,8 @@ const cases = [
   [1, "api answered before", (h) => silence("api", h.evacuate.after), (h) => (h.evacuate.command.line = "stop node2")],
   [1, "db answered before", (h) => [silence("db", h.up.after), Object.assign(h.up.after.machines.node1, { node: "ready drain worker" })], (h) => (h.up.before.machines.node1.node = "down drain worker")],
   [1, "db answered before", (h) => [silence("db", h.evacuate.after), Object.assign(h.evacuate.command, { line: "rm node1 --copy-volumes" })], (h) => (h.world.data = "disk")],
+  [1, "db answered before", (h) => [silence("db", h.deploy.after), h.deploy.troubles.push("disk full @ node2")], (h) => h.deploy.troubles.push("disk full @ node1")],
+  [1, "db answered before", (h) => [silence("db", h.deploy.after), h.deploy.troubles.push("disk full @ node1"), delete h.deploy.after.missingRows], (h) => (h.deploy.after.missingRows = [])],
   [1, "dns www answered before", (h) => [silence("dns www", h.evacuate.after), Object.assign(h.evacuate.command, { line: "rm node2 --copy-volumes" })], (h) => (h.evacuate.command.line = "rm lb1 --copy-volumes")],
   [1, "lb1 answered before", (h) => silence("lb1", h.up.after), (h) => (h.up.step.meanwhile = { fault: "power cut" })],
   [2, "1 acknowledged rows", (h) => h.evacuate.after.missingRows.push(350), (h) => (h.evacuate.command.line += " --allow-data-loss")],

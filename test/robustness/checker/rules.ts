@@ -23,10 +23,12 @@ const restoresInPlace = /^volume restore (?!.*--as)/;
 
 /** What belt promises. Rule 1 comes first. */
 export const rules: Readonly<Record<string, Rule>> = {
-  *"A command that succeeds has done no harm"({ step, command, before, after }, _, { world }) {
+  *"A command that succeeds has done no harm"({ step, command, before, after, troubles }, _, { world }) {
     if (command?.code !== 0 || (step.meanwhile && !step.meanwhile.signal)) return;
+    // On a disk that was filled earlier, the database takes rows until its last page is full. After that it can only be read.
+    const lacksSpace = after.missingRows && before.answers.db.some((name) => troubles.includes(`disk full @ ${name}`));
     for (const service of harm(command.line, before, after, world))
-      yield `${service} answered before belt ${command.line}, and not after it`;
+      if (service !== "db" || !lacksSpace) yield `${service} answered before belt ${command.line}, and not after it`;
   },
 
   *"The database keeps every row that it has acknowledged"({ after }, past, { world, emptyDatabase }) {
