@@ -14,6 +14,8 @@ const building = "3 of 3: building beltkit from its sources\n";
 
 /** An npm that does what the real one does to folders, and writes down how it was called. */
 const npm = `#!/bin/sh
+settings=\${npm_config_globalconfig:-\${0%/*/*}/etc/npmrc}
+[ "$*" != "config get globalconfig" ] || exec echo "$settings"
 echo "npm $*" >>calls
 echo "noise of npm $1"
 case $1 in
@@ -110,6 +112,12 @@ describe("./install", () => {
     expect(home.install()).toEqual({ code: 0, stdout: installing + building + ready, stderr: "" });
     expect(await home.calls()).toEqual(everything);
     expect(home.has(".install")).toBe(false);
+  });
+
+  it("hands the settings of the host's npm to the one that it has fetched", async () => {
+    await using home = await checkout();
+    await home.write("fault-ci", 'echo "$settings" >&2');
+    expect(home.install()).toMatchObject({ code: 0, stderr: `${path.dirname(home.bin)}/etc/npmrc\n` });
   });
 
   it("tells how belt becomes a command where there is none", async () => {
