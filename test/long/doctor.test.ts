@@ -213,12 +213,12 @@ systemctl reset-failed docker docker.socket; systemctl restart docker || systemc
   await expect.poll(states, patiently).toEqual(healthy);
 });
 
-it("says that a container waits for its network, although the client has printed its id", async () => {
+it("says that a container waits for its network, although the client has printed a warning and its id", async () => {
   await on(
     "node1",
     `cat >/usr/local/bin/docker <<'END'
 #!/bin/sh
-case $* in *--detach*) printf '%064d\\n' 7; exec sleep 30 ;; esac
+case $* in *--detach*) echo 'WARNING: Localhost DNS setting' >&2; printf '%064d\\n' 7; exec sleep 30 ;; esac
 exec /usr/bin/docker "$@"
 END
 chmod +x /usr/local/bin/docker`,

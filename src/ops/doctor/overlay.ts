@@ -221,8 +221,8 @@ if [ "$network" != none ]; then
       return 0
     fi
   fi
-  # The client prints the container's id before it starts it.
-  joining=$(echo "$said" | grep -vE '^([0-9a-f]{64})?$') ||
+  # The client prints warnings and the container's id before it starts it.
+  joining=$(echo "$said" | grep -vE '^([0-9a-f]{64}|WARNING: .*)?$') ||
     { waits=yes joining="it still waits after $seconds s, for a manager or for the gossip of other nodes ${waitLonger}"; }
 fi
 # An engine looks for a missing plug-in for 15 s before it names it.
