@@ -1,9 +1,11 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, it } from "vitest";
+import { firstTemplate } from "../src/api/first-template.ts";
 import * as beltkit from "../src/index.ts";
 import { seal } from "../src/state/seal.ts";
 import { cheapPassphrases } from "./support/cheap-passphrases.ts";
+import { testDependencies } from "./support/dependencies.ts";
 import { aBackup } from "./support/sealed-backup.ts";
 import { temporaryFolder } from "./support/temporary.ts";
 
@@ -46,7 +48,7 @@ it("opens a cluster by a template without writing anything", async () => {
 it("opens what `belt up` would be about, where nothing is named", async () => {
   await using folder = await temporaryFolder();
   await using first = await beltkit.openCluster({ cwd: folder.path });
-  expect(first.source).toEqual({ kind: "template", name: "quickstart" });
+  expect(first.source).toEqual({ kind: "template", name: await firstTemplate(testDependencies(folder.path)) });
   const file = path.join(folder.path, "cluster.yml");
   await writeFile(file, "version: 1\nname: shop\nprovider: local\ngroups: {}\n");
   await using cluster = await beltkit.openCluster({ cwd: folder.path });

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { findPushable, pushImages } from "../../../src/ops/images/push.ts";
 import { openCalls } from "../../../src/swarm/api/client.ts";
 import { systemClock } from "../../../src/util/async/clock.ts";
+import * as hostFiles from "../../../src/util/fs/host-files.ts";
 import { FakeClock } from "../../support/clock.ts";
 import { testDependencies } from "../../support/dependencies.ts";
 import { FakeDaemon } from "../../support/fake-daemon.ts";
@@ -149,6 +150,8 @@ describe("the local engine", () => {
     ["no docker client for its address", () => ({ env: { PATH: folder.path, DOCKER_HOST: "ssh://builder.invalid" } })],
   ])("is named, with a way out: %s", async (_, change) => {
     await writeFile(path.join(folder.path, "absent.sock"), "");
+    // Without a client, belt would find an engine of this host at its default socket.
+    using _absent = vi.spyOn(hostFiles, "pathExists").mockResolvedValue(false);
     await expect(
       findPushable({ deps: testDependencies(folder.path, change()) }, { images: ["web"], platforms: [] }, signal),
     ).rejects.toMatchObject({
