@@ -1,6 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
+import * as converting from "../../src/ops/stacks/compose/convert.ts";
 import * as sampling from "../../src/ops/stacks/sample.ts";
 import { withValue } from "../../src/swarm/stacks/spec.ts";
 import { groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
@@ -156,6 +157,29 @@ describe("a deploy of some services", () => {
     const [shared, rest] = [app(1, { volumes: ["data:/data"] }), { volumes: { data: {} } }];
     await deploy({ db: shared }, {}, rest);
     expect(await deploy({ db: shared, web: shared }, only, rest)).toContain("at the same time as shop_db");
+  });
+
+  it("may pass over a service without an image, which an older client accepts and a whole deploy refuses", async () => {
+    const spy = vi.mocked(converting.convertStack);
+    const convert = spy.getMockImplementation();
+    const asOlderClient = async (...given) => {
+      const converted = await convert(...given);
+      const objects = converted.objects.map((one) =>
+        one.spec["Name"] === "shop_db"
+          ? { ...one, spec: withValue(one.spec, ["TaskTemplate", "ContainerSpec", "Image"], "") }
+          : one,
+      );
+      return { ...converted, objects };
+    };
+    spy.mockImplementationOnce(asOlderClient).mockImplementationOnce(asOlderClient);
+    expect(await failure({ web: app(1), db: app(1) })).toMatchObject({
+      code: "usage.invalid",
+      message: "stack.yml: no image specified for shop_db",
+      hint: expect.stringContaining("does not build images"),
+    });
+    expect(stacks.stored()).toEqual([]);
+    await deploy({ web: app(1), db: app(1) }, only);
+    expect(stacks.running()).toEqual({ shop_web: [expect.any(String)] });
   });
 
   it.each([

@@ -10,7 +10,7 @@ import { askAhead, type Comparing, compareStack } from "./compare/compare.ts";
 import { Disks } from "./compare/disks.ts";
 import { findingText } from "./compare/finding.ts";
 import { lostWithService } from "./compare/image-volumes.ts";
-import { convertStack, requireStackName } from "./compose/convert.ts";
+import { convertStack, requireImages, requireStackName } from "./compose/convert.ts";
 import type { AskSwarm } from "./compose/lacks.ts";
 import { desiredStack } from "./desired.ts";
 import { withPins } from "./pins.ts";
@@ -89,6 +89,7 @@ async function prepare(
     emit(context, { event: "note", message });
     stack.onWarning?.(message);
   }
+  requireImages(converted, stack);
   const { managers, disks, before, nodesOf, live: own } = await lookup;
   const desired = await desiredStack(context, { stack, converted, live: own, managers }, signal);
   const live = await withConfigs(managers, { live: own, services: desired.services, stored: desired.stored }, signal);

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { listTemplates, readTemplate } from "../../../src/config/templates.ts";
+import { requireImages } from "../../../src/ops/stacks/compose/convert.ts";
 import { container, imageOf, isMigration, nameOf, referencesIn, valueAt } from "../../../src/swarm/stacks/spec.ts";
 import { convert, web } from "../../support/convert-files.ts";
 
@@ -112,7 +113,8 @@ describe("Docker's converter", () => {
     ['version: "3.9"\nservices: { web: { build: . } }', "does not build images"],
     ['version: "3.9"\nservices: {}', "belt stack rm shop"],
   ])("refuses %j with a way out", async (text, hint) => {
-    await expect(convert({ "a.yml": text })).rejects.toMatchObject({
+    const checked = convert({ "a.yml": text }).then((converted) => requireImages(converted, { files: ["a.yml"] }));
+    await expect(checked).rejects.toMatchObject({
       code: "usage.invalid",
       message: expect.stringMatching(/^a\.yml: /),
       hint: expect.stringContaining(hint),

@@ -1,5 +1,5 @@
 import path from "node:path";
-import { nameOf } from "../../../swarm/stacks/spec.ts";
+import { imageOf, nameOf } from "../../../swarm/stacks/spec.ts";
 import { withDeadline } from "../../../util/async/deadline.ts";
 import { credentialsIn, hidingCredentials } from "../../../util/credentials.ts";
 import { BeltError } from "../../../util/errors.ts";
@@ -12,6 +12,7 @@ import { askClient, findClient, type Host } from "./client.ts";
 import { takeDependencies, withMigrations } from "./depends-on.ts";
 import type { AskSwarm } from "./lacks.ts";
 import type { Recorded } from "./recorder.ts";
+import { hintFor } from "./refusals.ts";
 import { missingValues, sopsWarnings, valuesToHide, withStandIns, withValues } from "./secrets.ts";
 import { readSources } from "./sources.ts";
 import { variableWarnings } from "./variables.ts";
@@ -86,6 +87,18 @@ export async function convertStack(
     warnings: [...said, ...warnings, ...ordered.warnings, ...sopsWarnings(objects), ...unread],
     credentials,
   };
+}
+
+/**
+ * Older clients leave a service without an image to the swarm, which would refuse it halfway through the deploy.
+ *
+ * @throws BeltError `usage.invalid`
+ */
+export function requireImages({ objects }: Converted, { files }: Pick<StackFiles, "files">): void {
+  const lacking = objects.filter(({ kind, spec }) => kind === "service" && imageOf(spec) === "");
+  if (lacking.length === 0) return;
+  const said = `no image specified for ${lacking.map(({ spec }) => nameOf(spec)).join(", ")}`;
+  throw new BeltError("usage.invalid", `${files.join(", ")}: ${said}`, { reason: "bad-file", hint: hintFor(said) });
 }
 
 /** @throws BeltError `usage.invalid` for a name that the swarm would refuse in the names of services. */
