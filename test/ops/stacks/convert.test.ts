@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { listTemplates, readTemplate } from "../../../src/config/templates.ts";
 import { requireImages } from "../../../src/ops/stacks/compose/convert.ts";
 import { container, imageOf, isMigration, nameOf, referencesIn, valueAt } from "../../../src/swarm/stacks/spec.ts";
+import { runProcess } from "../../../src/util/process/processes.ts";
 import { convert, web } from "../../support/convert-files.ts";
 
 describe("depends_on", () => {
@@ -118,6 +119,22 @@ describe("Docker's converter", () => {
       code: "usage.invalid",
       message: expect.stringMatching(/^a\.yml: /),
       hint: expect.stringContaining(hint),
+    });
+  });
+
+  it.each([
+    "services:\n  web:\n    image: localhost:1/web:1",
+    "# shop\r\n---\r\n  services:\r\n    web: { image: localhost:1/web:1 }\r\n",
+    '{"services": {"web": {"image": "localhost:1/web:1"}}}',
+  ])("gives %j a version for a client that insists on one", async (text) => {
+    const insisting = async (argv, options) =>
+      options.stdin.includes("version")
+        ? await runProcess(argv, options)
+        : { code: 1, stdout: "", stderr: "unsupported Compose file version: 1.0\n" };
+    const files = { "a.yml": text, "b.yml": "services: { web: { user: me } }" };
+    const { objects } = await convert(files, { files: ["a.yml", "b.yml"] }, {}, insisting);
+    expect(objects.at(-1)?.spec).toMatchObject({
+      TaskTemplate: { ContainerSpec: { Image: "localhost:1/web:1", User: "me" } },
     });
   });
 

@@ -49,7 +49,11 @@ describe("the variables of a stack file", () => {
 
   it("asks the client once, and says nothing, where Compose would agree", async () => {
     let runs = 0;
-    const run: RunProcess = (...all) => ++runs && runProcess(...all);
+    const run: RunProcess = async (...all) => {
+      const result = await runProcess(...all);
+      if (!result.stderr.includes("unknown flag")) runs += 1; // a client before 26 has read nothing then
+      return result;
+    };
     const files = {
       "a.yml": web('env_file: a.env\n    command: ["${SET:-$X}", "${SET}-x", "$$Y"]'),
       "a.env": "# a b\nA=a=b c\n",

@@ -56,11 +56,24 @@ export async function findClient({ env }: Host): Promise<string> {
   );
 }
 
-/**
- * Runs `docker stack deploy` against a recorder. The client takes variables only from its own environment, so those that would
- * also steer it get another name there, and in copies of the files.
- */
+/** Runs `docker stack deploy` against a recorder. A client that insists on a version gets copies of the files with one. */
 export async function askClient(
+  host: Client,
+  stack: Pick<StackFiles, "name" | "withRegistryAuth">,
+  sources: Sources,
+  signal: AbortSignal,
+): Promise<Answer> {
+  const answer = await record(host, stack, sources, signal);
+  if (!answer.stderr.includes("unsupported Compose file version: 1.0")) return answer;
+  const { withVersion } = await import("./version.ts");
+  return await record(host, stack, { ...sources, files: sources.files.map(withVersion) }, signal);
+}
+
+/**
+ * The client takes variables only from its own environment, so those that would also steer it get another name there, and in
+ * copies of the files.
+ */
+async function record(
   host: Client,
   stack: Pick<StackFiles, "name" | "withRegistryAuth">,
   sources: Sources,

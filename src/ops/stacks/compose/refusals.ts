@@ -39,10 +39,7 @@ const cases: readonly (readonly [RegExp, string])[] = [
   [/env_file(?:\.\d+)? must be a string/, "List the paths of env_file as plain strings."],
   [/published must be an? integer/, "Write the published port as a number, without quotes."],
   [/cpus must be a string/, 'Put the number in quotes: cpus: "0.5".'],
-  [
-    /unsupported Compose file version/i,
-    'Write version: "3.9", or remove the line where the docker client is 23 or newer.',
-  ],
+  [/unsupported Compose file version/i, 'Write version: "3.9", or remove the line.'],
   [
     /invalid interpolation format|required variable/,
     "Set the variable, or name a file with --env-file. For a plain $, write $$.",
