@@ -3,6 +3,7 @@ import path from "node:path";
 import { convertStack } from "../../src/ops/stacks/compose/convert.ts";
 import { systemClock } from "../../src/util/async/clock.ts";
 import { runProcess } from "../../src/util/process/processes.ts";
+import { skipWithoutJobs } from "./older-client.ts";
 import { temporaryFolder } from "./temporary.ts";
 
 /** Converts the stack of a.yml with the real docker client, in a folder that has these files. */
@@ -14,7 +15,9 @@ export async function convert(files: Record<string, string>, options = {}, env =
   }
   const own = { PATH: process.env["PATH"], DOCKER_CONFIG: folder.path, ...env };
   const host = { clock: systemClock, run, cwd: folder.path, env: own };
-  return await convertStack(host, { name: "shop", files: ["a.yml"], ...options }, new AbortController().signal);
+  return await convertStack(host, { name: "shop", files: ["a.yml"], ...options }, new AbortController().signal).catch(
+    skipWithoutJobs,
+  );
 }
 
 /** A file with one service, whose further `lines` begin on line 5. */

@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { listTemplates, readTemplate } from "../../../src/config/templates.ts";
 import { requireImages } from "../../../src/ops/stacks/compose/convert.ts";
+import { hintFor } from "../../../src/ops/stacks/compose/refusals.ts";
 import { container, imageOf, isMigration, nameOf, referencesIn, valueAt } from "../../../src/swarm/stacks/spec.ts";
 import { runProcess } from "../../../src/util/process/processes.ts";
 import { convert, web } from "../../support/convert-files.ts";
@@ -136,6 +137,11 @@ describe("Docker's converter", () => {
     expect(objects.at(-1)?.spec).toMatchObject({
       TaskTemplate: { ContainerSpec: { Image: "localhost:1/web:1", User: "me" } },
     });
+  });
+
+  it("blames the client, and not the file, for a job that it does not know", () => {
+    expect(hintFor("service migrate: Unknown mode: replicated-job")).toContain("Install a newer one");
+    expect(hintFor("service migrate: Unknown mode: job")).toContain("Correct the file");
   });
 
   it.each(listTemplates("stack"))("accepts the template $name as it is", async ({ text }) => {

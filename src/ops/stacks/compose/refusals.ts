@@ -36,6 +36,10 @@ const cases: readonly (readonly [RegExp, string])[] = [
     /no image specified/,
     "A deploy does not build images. Add image: NAME, build it with docker compose build, and deploy with --push.",
   ],
+  [
+    /Unknown mode: (?:replicated|global)-job/,
+    "This host's docker client cannot read jobs. Install a newer one than 20.10, such as docker-ce-cli from Docker's repository.",
+  ],
   [/env_file(?:\.\d+)? must be a string/, "List the paths of env_file as plain strings."],
   [/published must be an? integer/, "Write the published port as a number, without quotes."],
   [/cpus must be a string/, 'Put the number in quotes: cpus: "0.5".'],
