@@ -10,6 +10,7 @@ import { parseJson } from "../../../util/text/json.ts";
 import type { StackFiles } from "../types.ts";
 import { openRecorder, type Recorded } from "./recorder.ts";
 import { peek, type Sources } from "./sources.ts";
+import { withVersion } from "./version.ts";
 
 /** What running the client takes of this host. */
 export type Host = Pick<Dependencies, "clock" | "cwd" | "env" | "run">;
@@ -65,8 +66,7 @@ export async function askClient(
 ): Promise<Answer> {
   const answer = await record(host, stack, sources, signal);
   if (!answer.stderr.includes("unsupported Compose file version: 1.0")) return answer;
-  const { withVersion } = await import("./version.ts");
-  return await record(host, stack, { ...sources, files: sources.files.map(withVersion) }, signal);
+  return await record(host, stack, { ...sources, files: await Promise.all(sources.files.map(withVersion)) }, signal);
 }
 
 /**

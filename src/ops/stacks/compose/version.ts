@@ -1,13 +1,12 @@
-import { isMap, parseDocument } from "yaml";
-import type { Source } from "./sources.ts";
+import { placesIn, type Source } from "./sources.ts";
 
-/** The file with the newest version that a client before 23 knows, unless it names one. Such a client takes none for 1.0. Pure. */
-export function withVersion(file: Source): Source {
-  const { text = "" } = file;
-  const root = parseDocument(text).contents;
-  if (!isMap(root) || root.has("version")) return file;
-  const at = root.range[0] + (root.flow ? 1 : 0);
-  const before = text.slice(0, at);
-  const separator = root.flow ? ", " : `\n${/ *$/.exec(before)?.[0]}`;
-  return { ...file, text: `${before}version: "3.9"${separator}${text.slice(at)}`, isEdited: true };
+/** The file with the newest version that the client 20.10 knows, unless it names one. That client takes none for 1.0. */
+export async function withVersion(file: Source): Promise<Source> {
+  const root = (await placesIn(file))?.root;
+  if (root?.kind !== "map" || root.entries.some(({ key }) => key === "version")) return file;
+  const [{ text = "" }, [start = 0]] = [file, root.range];
+  const isFlow = text[start] === "{";
+  const before = text.slice(0, isFlow ? start + 1 : start);
+  const separator = isFlow ? ", " : `\n${" ".repeat(before.length - before.lastIndexOf("\n") - 1)}`;
+  return { ...file, text: `${before}version: "3.9"${separator}${text.slice(before.length)}`, isEdited: true };
 }
