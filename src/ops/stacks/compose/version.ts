@@ -1,6 +1,6 @@
 import { placesIn, type Source } from "./sources.ts";
 
-/** The file with the newest version that the client 20.10 knows, unless it names one. That client takes none for 1.0. */
+/** The file with the newest version that the client 20.10 knows, unless it names one: that client assumes 1.0. */
 export async function withVersion(file: Source): Promise<Source> {
   const root = (await placesIn(file))?.root;
   if (root?.kind !== "map" || root.entries.some(({ key }) => key === "version")) return file;
