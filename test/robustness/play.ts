@@ -15,6 +15,8 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
   const { entries, world } = history;
   /** Each standing fault and bad edit, with the way to take it back. */
   const troubles = new Map<string, () => unknown>();
+  // Without a trouble, silence counts as a change that belt made, so a machine on a busy host gets time to answer.
+  const look = () => probe(stage, troubles.size > 0 ? 6000 : 30_000);
 
   /** For each file, the way to take back an edit that belt has not accepted. It would block all later ones. */
   const rejected = new Map<string, () => void>();
@@ -64,7 +66,7 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
 
   async function probeUntil(isSettled: (found: Probe) => boolean): Promise<Probe> {
     for (const until = now() + limits.answer; ; await wait(2)) {
-      const found = await probe(stage);
+      const found = await look();
       if (isSettled(found) || now() > until) return found;
     }
   }
@@ -79,7 +81,7 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
         const lines = conditions.map(({ name, what, fix }) => `${name}: ${what}\n${fix ? `  fix: ${fix}\n` : ""}`);
         return lines.join("") + text.replace(/^\{$.*^\}\n/ms, "");
       });
-      checks.push({ ...command, complaints: conditions.map(({ name }) => name), probe: await probe(stage) });
+      checks.push({ ...command, complaints: conditions.map(({ name }) => name), probe: await look() });
       const verdict = disagreement(checks.at(-1), [...troubles.keys()]);
       if (!verdict || verdict === reported || command.at - checks[0].at >= limits.status) return checks;
     }
@@ -95,10 +97,10 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
     if (isNewJob) await belt({ line: "import ../shop.age", folder });
     const plan = () => belt({ line: "plan --detailed-exit-code", folder });
 
-    const before = await probe(stage);
+    const before = await look();
     const planBefore = line === "up" && !isRepairing && entries.length > 0 ? await plan() : undefined;
     const dryRun = rehearsed
-      ? { ...(await belt({ line: line.replace(/ -- |$/, " --dry-run$&"), folder })), after: await probe(stage) }
+      ? { ...(await belt({ line: line.replace(/ -- |$/, " --dry-run$&"), folder })), after: await look() }
       : undefined;
     const [command, overlapping] = await Promise.all([
       act(step),

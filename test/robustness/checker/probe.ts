@@ -17,11 +17,11 @@ const withheldScript = `echo show servers state | socat -t 2 - UNIX-CONNECT:/var
   awk '$8 == "0" { sub(/[.].*/, "", $4); print $4 }'`;
 
 /** Asks the clients, the machines' kernel, their engines, HAProxy and the name server. */
-export async function probe({ machines, clients, clusterFile, dig, now, history }): Promise<Probe> {
+export async function probe({ machines, clients, clusterFile, dig, now, history }, waitMs: number): Promise<Probe> {
   const [all, { dns, groups }] = [await machines(), clusterFile()];
   const [hosts, swarm, missingRows] = await Promise.all([
-    Promise.all(all.map(inspect)),
-    unlessSilent(Promise.any(all.map(readSwarm))),
+    Promise.all(all.map((machine) => inspect(machine, waitMs))),
+    unlessSilent(Promise.any(all.map(readSwarm)), waitMs),
     clients.missingRows(),
   ]);
   for (const token of Object.values(swarm?.tokens ?? {})) history.secrets[token] = "a join token";
@@ -75,10 +75,11 @@ export async function probe({ machines, clients, clusterFile, dig, now, history 
   };
 }
 
-async function inspect({ name, isOn, script }) {
-  const [hostname, diskMiB, ...lines] = (isOn && (await unlessSilent(script(inventory)))?.trim().split("\n")) || [];
+async function inspect({ name, isOn, script }, waitMs: number) {
+  const ask = (text: string) => unlessSilent<string>(script(text), waitMs);
+  const [hostname, diskMiB, ...lines] = (isOn && (await ask(inventory))?.trim().split("\n")) || [];
   const files = lines.map((line) => line.split(" ")).map(([sum, , file]) => [`${file} on ${name}`, sum]);
-  const withheld = (hostname && isBalancer(name) && (await unlessSilent(script(withheldScript)))?.match(/\S+/g)) || [];
+  const withheld = (hostname && isBalancer(name) && (await ask(withheldScript))?.match(/\S+/g)) || [];
   return { name, hostname, diskMiB, files, withheld };
 }
 
@@ -88,8 +89,8 @@ async function readSwarm({ queryEngine }) {
   return { nodes, services, tokens: swarm.JoinTokens };
 }
 
-function unlessSilent<T>(answer: Promise<T>): Promise<T | undefined> {
-  return Promise.race([answer.catch(() => undefined), delay(6000, undefined, { ref: false })]);
+function unlessSilent<T>(answer: Promise<T>, waitMs: number): Promise<T | undefined> {
+  return Promise.race([answer.catch(() => undefined), delay(waitMs, undefined, { ref: false })]);
 }
 
 /** Whether each machine's sshd accepts a key. */
