@@ -45,6 +45,20 @@ async function versions(): Promise<readonly string[]> {
   return (await rig.belt("docker", "node", "ls", "--format", format)).stdout.trim().split("\n");
 }
 
+it("finds why an engine is down that cannot validate its configuration, and the printed fix starts it", async () => {
+  await machines[2].script("systemctl stop docker.socket docker");
+  const { conditions } = JSON.parse((await rig.belt("status", "--json")).stdout);
+  const up = await rig.up();
+  expect(conditions.filter(({ rung }) => rung)).toMatchObject([
+    { cause: "docker.service was stopped", fix: "belt up" },
+  ]);
+  expect(endingOf(up), up.stdout + up.stderr).toBe("done");
+  await until(
+    async () => (await runningReplicas(machines, "web")) === replicas,
+    () => "the service does not run",
+  );
+});
+
 /** With `never`, an upgrade does not ask Docker's repository. */
 const newer = 'version: "26.1", install: never';
 

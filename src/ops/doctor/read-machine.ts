@@ -1,7 +1,7 @@
 import { certificateLines, type Expiry, expiriesIn } from "../../core/hosts/certificate-expiry.ts";
 import { type Disk, diskLines, diskSeconds, disksIn } from "../../core/hosts/disks.ts";
 import { containerdLines } from "../../core/hosts/engine/containerd.ts";
-import { type LastLog, lastLog, logFunctions } from "../../core/hosts/engine/engine-log.ts";
+import { cannotValidate, type LastLog, lastLog, logFunctions } from "../../core/hosts/engine/engine-log.ts";
 import { type HostPorts, portLines, portsIn } from "../../core/hosts/inspect/port-holders.ts";
 import { needsRebootIn, rebootLines } from "../../core/hosts/packages/reboot.ts";
 import { withExec } from "../../core/hosts/read-ahead.ts";
@@ -107,7 +107,7 @@ else
   for file in "$root"/swarm/*state.json "$root"/image/*/repositories.json; do
     [ ! -f "$file" ] || grep -Eqx '[[{].*[]}]|null' "$file" || say cut "\${file#"$root"/}"
   done
-  said=$(timeout ${engineSeconds} dockerd --validate 2>&1) || case $?:$said in 1:*) say refusal "$(echo "$said" | tail -n 1)" ;; esac
+  said=$(timeout ${engineSeconds} dockerd --validate 2>&1) || case $?:$said in ${cannotValidate}) ;; 1:*) say refusal "$(echo "$said" | tail -n 1)" ;; esac
 fi
 has ActiveState=active && [ -z "$containerd" ] || for one in ${engineUnits.join(" ")}; do
   case $(systemctl is-enabled $one 2>/dev/null) in masked*) say masked $one ;; esac

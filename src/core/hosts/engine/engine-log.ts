@@ -31,6 +31,9 @@ last_words() (
   esac
 )`;
 
+/** A shell pattern for the answer to `dockerd --validate` of an engine before 23.0. It says nothing about the configuration. */
+export const cannotValidate = "*'unknown flag'*";
+
 /** What the log of an engine that does not start tells of the reason. */
 export interface LastLog {
   /** What happened, in one line. */

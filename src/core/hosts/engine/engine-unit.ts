@@ -19,7 +19,7 @@ import {
   tlsGuardFile,
 } from "../steps/paths.ts";
 import { proxyDropIn } from "../steps/proxy.ts";
-import { logFunctions } from "./engine-log.ts";
+import { cannotValidate, logFunctions } from "./engine-log.ts";
 import { addStrayLinksDropIn } from "./stray-links.ts";
 
 /** The port of the engine's TLS endpoint. */
@@ -173,7 +173,7 @@ const stagedFile = `${daemonJsonFile}.beltkit-new`;
 const validated = (command: string, onRefusal = ":"): string => `
 if ! said=$(${command} 2>&1); then
   case $said in
-    *'unknown flag'*) ;;
+    ${cannotValidate}) ;;
     *) ${onRefusal}; printf '%s\\n' "$said"; exit ${applicationFailures.configurationRefused} ;;
   esac
 fi`;
