@@ -231,3 +231,11 @@ test("an image on its way is a line for each quarter, and is in its machine's ro
   rows.apply(sending(10));
   expect(rows.machineLines(0, 1)[0]).toContain("web:1, 10 B of 100 B");
 });
+
+test.each([
+  ["the disk (2 GiB) could not grow: it is mounted", "the disk (2 GiB) could not grow"],
+  ["the disk could not grow (resize2fs: Permission denied)", "the disk could not grow"],
+])("repeats %j for a second machine without its explanation", async (message, short) => {
+  const notes = ["node1", "node2"].map((machine) => ({ event: "note", at: 5, machine, message }));
+  expect((await shown(notes)).split("\n")).toContain(`also node2: ${short}`);
+});

@@ -49,6 +49,9 @@ export function noteLines(
   return firstLines(gatheredLines(said, true));
 }
 
+/** What follows the first colon of a note, with the parenthesis that the colon stands in. */
+const explanation = /( \([^)]*)?: .*/s;
+
 /**
  * The notes at the end of plain lines: what is true of hosts, in full; and for what happened to more than one machine, and was
  * told of the first, the others without the explanation. In a large cluster, these were told with the first.
@@ -60,6 +63,6 @@ export function closingLines(progress: Progress): readonly string[] {
   return notes.flatMap((note) => {
     if (note.about === "host") return noteLines(progress, [note]);
     const others = [...note.machines].slice(1);
-    return others.length > 0 ? [`also ${briefNames(others)}: ${note.message.replace(/: .*/s, "")}`] : [];
+    return others.length > 0 ? [`also ${briefNames(others)}: ${note.message.replace(explanation, "")}`] : [];
   });
 }
