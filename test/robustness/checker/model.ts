@@ -10,6 +10,8 @@ export const limits = {
   status: 45,
   /** For an alert to begin or end. The watcher waits two minutes before most alerts. */
   alert: 180,
+  /** For the alert about a node that keeps going down to end. It lasts until the node has been steady for ten minutes. */
+  flapping: 660,
   /** For any command. */
   command: 360,
   /** For a command to end after a wait that ran up to that limit, or past it. */

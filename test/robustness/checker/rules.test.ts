@@ -55,7 +55,7 @@ function soundHistory() {
 const silence = (service, ...probes) => probes.map((probe) => (probe.answers[service] = []));
 const longOutage = (h) => silence("db", ...[h.add, h.backup, h.rm].flatMap(({ before, after }) => [before, after]));
 const complain = ({ checks }, about) => checks.map((check) => Object.assign(check, { code: 6, complaints: [about] }));
-const alert = (h, at, state) => h.alerts.push({ at, state, key: "machine node1" });
+const alert = (h, at, state, key = "machine node1") => h.alerts.push({ at, state, key });
 const advised = (entry) => Object.assign(entry, { step: { ...entry.step, advice: 0 } });
 const leaveDown = (h) => (h.end.after.machines.node2.node = "down active worker");
 
@@ -84,6 +84,7 @@ const cases = [
   [6, "exits with 6 (nodes)", (h) => complain(h.rm, "nodes"), (h) => (h.rm.checks[1].at = 340)],
   [6, "no alert is open", longOutage, (h) => [alert(h, 250, "begins"), alert(h, 400, "ends")]],
   [6, "is open, but", (h) => alert(h, 10, "begins"), (h) => alert(h, 150, "ends")],
+  [6, '"flapping node1" is open', (h) => alert(h, 10, "begins", "flapping node1"), (h) => alert(h, 650, "ends", "flapping node1")],
   [7, "a dry run changed", (h) => (h.rm.dryRun.after.state.volumes = "2"), (h) => h.rm.troubles.push("power cut")],
   [7, "its dry run passes", (h) => (h.evacuate.command.code = 4), (h) => (h.evacuate.dryRun.code = 4)],
   [7, "its dry run refuses", (h) => (h.evacuate.dryRun.code = 4), (h) => (h.evacuate.command.code = 4)],

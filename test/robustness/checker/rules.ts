@@ -99,17 +99,24 @@ export const rules: Readonly<Record<string, Rule>> = {
     const verdicts = checks.map((check) => disagreement(check, troubles));
     if (verdicts.every(Boolean) && checks.at(-1)?.at - checks[0]?.at >= limits.status) yield verdicts.at(-1);
 
-    const from = past.findLastIndex((one) => one.after.at <= after.at - limits.alert);
-    if (!world.features.includes("watcher") || from < 0) return;
-    const recent = past.slice(from);
+    if (!world.features.includes("watcher")) return;
+    /** The entries that span the last seconds; none while the history is shorter. */
+    const spanning = (seconds: number) => {
+      const from = past.findLastIndex((one) => one.after.at <= after.at - seconds);
+      return from < 0 ? [] : past.slice(from);
+    };
+    const recent = spanning(limits.alert);
+    if (recent.length === 0) return;
     const newest = new Map(alerts.filter(({ at }) => at <= after.at).map((alert) => [alert.key, alert]));
     const open = [...newest.values()].filter(({ state, key }) => state === "begins" && !/backup|watcher/.test(key));
     for (const service of outages(after))
       if (open.length === 0 && recent.every((one) => outages(one.after).includes(service)))
         yield `${service} does not answer, and no alert is open`;
-    if (recent.every((one) => isWhole(one.after) && one.troubles.length === 0))
-      for (const { key } of open.filter(({ at }) => at < recent[0].after.at))
+    for (const { key, at } of open) {
+      const since = key.startsWith("flapping ") ? spanning(limits.flapping) : recent;
+      if (at < since[0]?.after.at && since.every((one) => isWhole(one.after) && one.troubles.length === 0))
         yield `the alert "${key}" is open, but the cluster is whole`;
+    }
   },
 
   *"Dry runs and plans tell the truth"({ step, troubles, before, planBefore, dryRun, command, after, planAfter }) {
