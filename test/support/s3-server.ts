@@ -34,21 +34,38 @@ export async function startS3() {
     actions: ["Admin", "Read", "Write", "List"],
   };
   await writeFile(path.join(folder, "s3.json"), JSON.stringify({ identities: [user] }));
-  const ports = ["s3", "master", "volume", "filer"].map((part, index) => `-${part}.port=${port + index}`);
-  const flags = [
-    "-dir=.",
-    "-ip=127.0.0.1",
-    "-ip.bind=127.0.0.1",
-    "-master.telemetry=false",
-    "-master.volumeSizeLimitMB=200",
-    "-volume.max=30",
-  ];
-  const weed = spawn("weed", ["server", ...flags, ...ports, "-s3", "-s3.config=s3.json", "-s3.port.iceberg=0"], {
-    cwd: folder,
-    stdio: "ignore",
+  const [master, volume, filer] = [port + 1, port + 2, port + 3];
+  // In one process with the master, the filer knows it by another name and is redirected. That reconnection races with the end of
+  // the first connection, after which SeaweedFS 4.18 spins on a whole core. So the filer runs apart, and gets the master's full name.
+  const weeds = [
+    [
+      "server",
+      "-dir=.",
+      `-master.port=${master}`,
+      "-master.peers=none",
+      "-master.telemetry=false",
+      "-master.volumeSizeLimitMB=200",
+      `-volume.port=${volume}`,
+      "-volume.max=30",
+    ],
+    [
+      "filer",
+      `-port=${filer}`,
+      `-master=127.0.0.1:${master}.${master + 10_000}`,
+      "-s3",
+      `-s3.port=${port}`,
+      "-s3.config=s3.json",
+      "-s3.port.iceberg=0",
+    ],
+  ].map((args) => {
+    const weed = spawn("weed", ["-logtostderr", ...args, "-ip=127.0.0.1", "-ip.bind=127.0.0.1"], {
+      cwd: folder,
+      stdio: "ignore",
+    });
+    const ended = once(weed, "exit");
+    stack.defer(async () => void (weed.kill("SIGKILL") && (await ended)));
+    return weed;
   });
-  const ended = once(weed, "exit");
-  stack.defer(async () => void (weed.kill("SIGKILL") && (await ended)));
   const endpoint = `http://127.0.0.1:${port}`;
   const s3 = new S3({
     endpoint,
@@ -58,14 +75,16 @@ export async function startS3() {
   });
   const create = (tries: number) =>
     s3.createBucket({ Bucket: "backups" }).catch((error) => {
-      if (tries === 0 || weed.exitCode !== null || weed.signalCode) throw error;
+      if (tries === 0 || weeds.some((weed) => weed.exitCode !== null || weed.signalCode)) throw error;
       return delay(1000).then(() => create(tries - 1));
     });
   await create(120);
   const kept = stack.move();
   return {
     env: { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_ENDPOINT_URL_S3: endpoint },
-    signal: (name: NodeJS.Signals) => weed.kill(name),
+    signal: (name: NodeJS.Signals) => {
+      for (const weed of weeds) weed.kill(name);
+    },
     /** Lets machines reach it at their gateway, and gives that URL. */
     relayAt: async (address: string, tls?: TlsOptions): Promise<string> => {
       const pass = (socket) => pipeline(socket, connect(port, "127.0.0.1"), socket, () => {});
