@@ -190,6 +190,40 @@ backup: { to: ${store.path}, volumes: {} }\n`,
   }
 }, 900_000);
 
+it("a service follows a volume that has moved since the swarm's backup, or is told how", async () => {
+  await using store = await temporaryFolder();
+  const groups = `${managersAndWorkers(2)}backup: { to: ${store.path}, volumes: {} }\n`;
+  await using rig = await openRig("loss-moved", groups);
+  await must(rig, "up --yes");
+  await pushPostgres(rig);
+  const db = {
+    ...idle,
+    user: "0",
+    command: ["sh", "-c", "echo start >>/data/starts; sleep 1d"],
+    volumes: ["data:/data"],
+    deploy: { labels: { "belt.backup": "live" }, ...at("node1") },
+  };
+  await deploy(rig, "shop", { services: { db }, volumes: { data: {} } });
+  await must(rig, "volume backup");
+  await must(rig, "backup --yes");
+  for (const node of ["mg1", "node2"]) await must(rig, `volume move shop_data ${node} --yes`);
+  const starts = async () => Number(await on(rig, "node2", `wc -l <${folderOf("shop_data")}/starts`));
+  expect(await starts()).toBe(3);
+
+  // The marker on mg1 is what leads on to node2, so the machine stays.
+  await on(rig, "mg1", "docker swarm leave --force");
+  expect(await must(rig, `restore ${store.path} ${briefly}`)).not.toContain("volume restore");
+  await expect.poll(starts, patiently).toBe(4);
+
+  const unpin = "--constraint-rm node.hostname==node2 --constraint-add node.hostname==mg1 --label-rm belt.pinned";
+  await on(rig, "mg1", `docker service update -d --no-resolve-image ${unpin} shop_db`);
+  const status = async () => (await rig.belt("status", "--check")).stderr.replace(/\s+/g, " ");
+  await expect.poll(status, patiently).toContain("its volume shop_data was moved to node2");
+  const [fix] = /belt service pin shop_db \w+/.exec(await status());
+  await must(rig, fix);
+  expect(await starts()).toBe(5);
+}, 900_000);
+
 it("tasks whose data has survived keep running, and a stale twin takes nobody's place", async () => {
   await using store = await temporaryFolder();
   await using rig = await openRig("loss-twin", `${managersAndWorkers(1)}backup: { to: ${store.path}, volumes: {} }\n`);

@@ -8,6 +8,9 @@ import { visibleLine } from "../../util/text/visible.ts";
 /** The label of the unmountable volume that has a moved volume's name on its former node; the value is the new node. */
 export const movedLabel = "belt.moved-to";
 
+/** With the new node's name, the path that such a volume tries to mount. It is in the error of each task that asks for the volume. */
+export const movedPath = "/proc/belt-moved-this-volume-to-";
+
 /** The advice for files in an anonymous volume. */
 export const keepAnonymous = `To keep such data, copy it into a named volume, and mount that at exactly this path. If it is not needed, list the path in the label ${disposableLabel}.`;
 

@@ -18,6 +18,7 @@ import { withDeadline } from "../../util/async/deadline.ts";
 import { belt } from "../../util/finding.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { type EngineContext, reach } from "../context.ts";
+import { movedPath } from "../data/holdings.ts";
 import type { Observed } from "../observe/observed.ts";
 import { readingDeadlineMs } from "../observe/query-swarm.ts";
 
@@ -31,7 +32,7 @@ const mostAsked = 32;
 /** A task that is worth a closer look. */
 export interface Suspect {
   readonly task: TaskDetails;
-  readonly kind: "address" | "platform" | "format" | "stalled" | "held";
+  readonly kind: "address" | "platform" | "format" | "moved" | "stalled" | "held";
   /** For `held`: the task that it replaces, and for how long that has been stopping. */
   readonly old?: { readonly nodeId: string; readonly ms: number };
 }
@@ -47,6 +48,7 @@ export function suspectsAmong(tasks: readonly TaskDetails[], ageMs: (task: TaskD
   const found = tasks.flatMap((task): Suspect | [] => {
     const { state, desiredState, error } = task;
     if (/missing network attachments/.test(error)) return { task, kind: "address" };
+    if (error.includes(movedPath)) return { task, kind: "moved" };
     if (/exec format error|non-zero exit \((?:1|255)\)$/.test(error)) return { task, kind: "format" };
     if (task.isEnding || hasEnded(task) || state === "running") return [];
     if (error.includes("unsupported platform")) return { task, kind: "platform" };
@@ -92,8 +94,10 @@ export async function obstaclesOf(
     const ask: Ask = async (question) =>
       node && (await askNode(context, { observed, nodeId: node.id }, question, signal));
     if (kind === "format" && !(await hasFormatError(task, ask))) return undefined;
-    const { spec, previous = {} } = (await services())?.find(({ id }) => id === task.serviceId) ?? {};
-    if (!spec) return undefined;
+    const service = (await services())?.find(({ id }) => id === task.serviceId);
+    if (!service) return undefined;
+    const { name, spec, previous = {} } = service;
+    if (kind === "moved") return movedAway(name, task);
     if (old) return node && notStopped(node, old.ms, [spec, previous]);
     if (kind === "address" || kind === "stalled") {
       const shortage = task.containerId === "" ? (await shortages())?.(task, spec) : undefined;
@@ -135,7 +139,12 @@ export async function askNode<T>(
   return await briefly(context, ask, signal);
 }
 
-function briefly<T>({ deps }: EngineContext, ask: (signal: AbortSignal) => Promise<T>, signal: AbortSignal) {
+/** The answer to a question that a report can do without; `undefined` if it is late, or an error. */
+export function briefly<T>(
+  { deps }: EngineContext,
+  ask: (signal: AbortSignal) => Promise<T>,
+  signal: AbortSignal,
+): Promise<T | undefined> {
   const late = { ms: 2 * readingDeadlineMs, what: "no answer" };
   return withDeadline(late, deps.clock, signal, ask).catch(() => void signal.throwIfAborted());
 }
@@ -162,6 +171,14 @@ function unsupported(offered: readonly Platform[], nodes: readonly Platform[]): 
   if (offered.length === 0 || nodes.length === 0 || nodes.some((one) => runningOn(one, offered))) return undefined;
   const why = `its image is for ${platformsText(offered)}, but its nodes are ${platformsText(nodes)}`;
   return { why, fix: rebuildFor(nodes) };
+}
+
+/** The service has lost the pin that a move gave it, as by `docker stack deploy` or with an older backup of the swarm. */
+function movedAway(service: string, { error }: TaskDetails): Obstacle | undefined {
+  const [, to, volume] = new RegExp(`${movedPath}([\\w.-]+):.*?/([^/]+)/_data\\b`).exec(error) ?? [];
+  if (!to) return undefined;
+  const fix = belt("service pin", service, to).explained("To let the service follow its data: ");
+  return { why: `its volume ${volume} was moved to ${to}`, fix };
 }
 
 function checkOf(node: SwarmNode): Obstacle["fix"] {

@@ -5,7 +5,7 @@
 import path from "node:path";
 import { answerDeadlineMs, type ClusterContext, emit, reach } from "../../core/context.ts";
 import { isBackupOf } from "../../core/data/backup-names.ts";
-import { diskMountsOf, keptMounts } from "../../core/data/holdings.ts";
+import { diskMountsOf, keptMounts, movedLabel } from "../../core/data/holdings.ts";
 import { maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
 import { isSourceOf, type SpecMount } from "../../core/data/mounts.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
@@ -134,7 +134,7 @@ export async function startWithData(context: ClusterContext, backup: Backup, sig
       const moved = newest.some(({ node }) => node === data.machine)
         ? undefined
         : newest.find((one) => (data.machine === "" || one.at > backup.swarm.at) && one.node === lastUsed?.node);
-      const machine = moved?.node ?? data.machine;
+      const machine = followMarkers(seen.hosts, data) ?? moved?.node ?? data.machine;
       const host = seen.hosts.find(({ name }) => name === machine);
       if (host && !mayBeNew(seen, host, mount) && (await hasData(host, mount, data.name, signal))) {
         restored.push({ name: data.name, node: machine });
@@ -148,6 +148,19 @@ export async function startWithData(context: ClusterContext, backup: Backup, sig
     lacks.set(owner.name, own);
   }
   return await startWaiting(context, seen.managers, { restored, lacks }, signal);
+}
+
+/** The machine that has a volume after the moves that took it away from where it lacks. */
+function followMarkers(hosts: readonly VolumeHost[], { name: source, machine }: LackedData): string | undefined {
+  let at: string | undefined = machine;
+  for (let moves = 0; moves < hosts.length; moves += 1) {
+    const host = hosts.find(({ name }) => name === at);
+    const volume = host?.volumes.find(({ name }) => isSourceOf({ source }, name));
+    if (!volume) return undefined;
+    if (roleOf(volume) !== "marker") return moves > 0 ? at : undefined;
+    at = volume.labels[movedLabel];
+  }
+  return undefined;
 }
 
 /** The backups of volumes, the newest first; `undefined` if nobody can tell. */

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { type LiveCluster, reach } from "../../core/context.ts";
-import { type Holding, holdingsOf, locationOf, movedLabel } from "../../core/data/holdings.ts";
+import { type Holding, holdingsOf, locationOf, movedLabel, movedPath } from "../../core/data/holdings.ts";
 import { inspectFiles } from "../../core/data/local-volumes.ts";
 import { describeCopy } from "../../core/data/twins.ts";
 import { installTools } from "../../core/hosts/packages/install-tools.ts";
@@ -252,7 +252,7 @@ sync "\${1%/*}" "\${2%/*}"`;
 
   /** Makes a task that asks for a volume here fail, where Docker would give it an empty one. Its error has the missing path. */
   async markMoved(name: string, node: string, signal: AbortSignal): Promise<void> {
-    const DriverOpts = { type: "none", o: "bind", device: `/proc/belt-moved-this-volume-to-${node}` };
+    const DriverOpts = { type: "none", o: "bind", device: movedPath + node };
     await this.#create({ Name: name, Labels: { [movedLabel]: node }, DriverOpts }, signal);
   }
 
