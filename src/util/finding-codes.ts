@@ -12,7 +12,7 @@ export type FindingCode =
   | `balancer.${"missing" | "no-targets" | "left-out" | "empty-groups" | "check-fails" | "port-unpublished"}`
   | `balancer.${"port-partly-published" | "proxy-stopped" | "port-taken" | "machine-off" | "rejects-clients"}`
   | `certificates.${"expired" | "expiring" | "external-ca" | "ca-lost" | "ca-outdated" | "rotation-interrupted"}`
-  | `certificates.${"rotation-pending" | "old-ca-trusted" | "old-keys-restored"}`
+  | `certificates.${"rotation-pending" | "old-ca-trusted" | "old-keys-restored" | "unlock-key-missing"}`
   | "clocks.skewed"
   | `cluster.${"namesake" | "at-risk"}`
   | "container.not-starting"

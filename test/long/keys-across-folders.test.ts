@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { authorityFile } from "../../src/core/hosts/steps/paths.ts";
@@ -168,6 +168,44 @@ it("a watcher gets the swarm's unlock key and history from an older folder, and 
   const [third, second, first] = (await key("a", "unlock-key")).split("\n");
   expect(await key("watcher", "unlock-key")).toBe(`${third}\n${first}\n${second}\n`);
   expect((await readRotations(keysOf("watcher"))).history).toHaveProperty("unlock-key");
+});
+
+describe("an unlock key that a pipeline has made", () => {
+  const [onlyThere, lacking] = ["only in this folder", "this folder lacks the swarm's unlock key"];
+  const fixIn = (said: string, after: string) => /belt (swarm unlock-key)/.exec(said.split(after)[1])[1];
+
+  it("is missed by the folder that stays, once autolock is turned on", async () => {
+    await checkOut("a");
+    const file = await readFile(at("a", "cluster.yml"), "utf8");
+    await writeFile(at("a", "cluster.yml"), file.replace("autolock: true", "autolock: false"));
+    expect(await belt("a", "up --yes")).not.toContain(onlyThere);
+    await rm(path.join(keysOf("a").keys, "unlock-key"));
+    expect(await belt("a", "keys")).not.toContain(lacking);
+    await share("a", "job");
+    const fix = fixIn(await belt("job", "up --yes"), onlyThere);
+    expect(await belt("job", "up --yes")).not.toContain(onlyThere);
+
+    await checkOut("a");
+    const exporting = "export ../shop.age --with-ca --overwrite";
+    expect(fixIn(await belt("a", exporting), "no unlock key to include")).toBe(fix);
+    for (const line of ["status --check", "keys"]) expect(fixIn(await belt("a", line), lacking)).toBe(fix);
+    await belt("a", fix);
+    expect(await key("a", "unlock-key")).toBe(await key("job", "unlock-key"));
+    for (const line of [exporting, "status --check"]) expect(await belt("a", line)).not.toContain("unlock key");
+  });
+
+  it.each(["rotate unlock-key --yes", "swarm unlock-key rotate --yes"])("is missed after %s", async (line) => {
+    await share("a", "job");
+    await belt("a", "access add cara ../cara.age");
+    await checkOut("cara");
+    await belt("cara", "import ../cara.age");
+    expect(await belt("job", line)).toContain(onlyThere);
+    expect(await belt("cara", "status --check")).not.toContain("unlock key");
+    const said = await belt("a", "status --check");
+    expect(said).not.toContain("has keys again");
+    await belt("a", fixIn(said, lacking));
+    expect(await key("a", "unlock-key")).toBe(await key("job", "unlock-key"));
+  });
 });
 
 describe("an import into a folder that has the cluster", () => {

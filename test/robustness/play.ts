@@ -121,6 +121,9 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
     const pin = after.services?.db?.map((text) => /^node\.hostname ?== ?(.*)/.exec(text)?.[1]).find(Boolean);
     const movedTo = command?.code === 0 && /Copy shop_data to (\S+): done/.exec(command.output)?.[1];
     env.DB_NODE = pin ?? after.machines[movedTo]?.hostname ?? (env.DB_NODE || after.machines.node1?.hostname);
+    // As belt asks, a folder that stays gets the key that another has made.
+    const hasMadeKey = [command, overlapping].some((one) => one?.output?.includes("unlock key is only in this folder"));
+    if (hasMadeKey) await belt({ line: "swarm unlock-key" });
     if (world.features.includes("watcher") && line !== down) stage.keepWatching();
 
     const logins = {};

@@ -31,6 +31,11 @@ export async function exportCluster(
 ): Promise<string> {
   const bundle = await bundleOf(context, withAuthority);
   await noteLacks(context, bundle);
+  if (context.spec.swarm.autolock && bundle.keys["unlock-key"] === undefined) {
+    const message =
+      "the cluster file has autolock, but this folder has no unlock key to include: fetch it with belt swarm unlock-key, then run this command again";
+    emit(context, { event: "note", message });
+  }
   return await seal(JSON.stringify(bundle), passphrase);
 }
 

@@ -108,7 +108,7 @@ export async function examine(
     ...judgeReboots(nodes),
     ...judgeClocks(nodes),
     ...judgeExpiries([...inFolder, ...nodes.flatMap(({ expiries }) => expiries)], context.deps.clock.now()),
-    ...(await keyFindings(context, observed)),
+    ...(await keyFindings(context, observed, signal)),
     ...(await unreachableAuthorities(observed, nodes, signal)),
     ...notChecked(
       "certificates",

@@ -91,7 +91,7 @@ export async function healthOf(
     ...diskFindings,
     ...(mesh?.findings(found) ?? []),
     ...judgeExpiries(expiries, context.deps.clock.now()),
-    ...(await keyFindings(context, observed)),
+    ...(await keyFindings(context, observed, signal)),
   ];
 }
 

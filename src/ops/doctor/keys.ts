@@ -1,5 +1,7 @@
-import type { ClusterContext } from "../../core/context.ts";
+import { type ClusterContext, type EngineContext, reach } from "../../core/context.ts";
+import { briefly } from "../../core/health/obstacles.ts";
 import type { Observed } from "../../core/observe/observed.ts";
+import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { authorityDigest } from "../../state/keys/keyring.ts";
 import { authorityFile, authorityKeyFile } from "../../state/keys/keys.ts";
 import {
@@ -19,17 +21,20 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import type { Secret } from "../../util/secret.ts";
 import { pemBlocks } from "../../util/text/pem.ts";
 
-/** What rotations have left unfinished, and the keys that are outdated here or have come back. Asks no machine. */
+/** What rotations have left unfinished, and the keys that are outdated here or have come back. Only autolock takes a request. */
 export async function keyFindings(
-  { keyring, folder, unlockKeys }: Pick<ClusterContext, "folder" | "keyring" | "unlockKeys">,
+  context: EngineContext & Pick<ClusterContext, "folder" | "keyring" | "unlockKeys">,
   observed: Observed,
+  signal: AbortSignal,
 ): Promise<readonly Finding[]> {
+  const { keyring, folder } = context;
   const [record, outdated] = await Promise.all([keyring.rotations(), keyring.outdatedAuthority()]);
   const begun = interrupted(record).map(({ what, fix }) =>
     warning("certificates.rotation-interrupted", "keys", what, fix),
   );
   const warnings = [...begun, ...unfinishedOn(record, observed)];
-  const [unlockKey] = record.history["unlock-key"] ? await unlockKeys.read() : [];
+  const unlockKey = await askUnlockKey(context, observed, signal);
+  if (unlockKey) warnings.push(...(await notKept(context, unlockKey)));
   if (observed.nodes && keyring.swarm) warnings.push(...broughtBack(record.history, keyring.swarm, unlockKey));
   const lost = await keyring.lostAuthority();
   if (lost) warnings.push(warning("certificates.ca-lost", "ca", lost.message, lost.hint ?? ""));
@@ -50,6 +55,30 @@ export async function keyFindings(
       warnings.push(warning("certificates.old-ca-trusted", "ca", what, belt("rotate ca --finish")));
   }
   return warnings;
+}
+
+/** The swarm's key, which may be newer than this folder's; `undefined` without autolock, or without an answer. */
+async function askUnlockKey(
+  context: EngineContext,
+  { swarm, machines, by }: Observed,
+  signal: AbortSignal,
+): Promise<Secret | undefined> {
+  const { machine } = machines.find(({ name }) => name === by) ?? {};
+  if (!swarm?.autolock || !machine) return undefined;
+  const ask = async (inner: AbortSignal) =>
+    (await reach(context, machine, inner, readingDeadlineMs)).engine.swarm.unlockKey(inner);
+  return await briefly(context, ask, signal);
+}
+
+/** A folder with the CA's key is one that people rely on in an emergency. Operators and most pipelines need no unlock key. */
+async function notKept(
+  { folder, unlockKeys }: Pick<ClusterContext, "folder" | "unlockKeys">,
+  key: Secret,
+): Promise<readonly Finding[]> {
+  if ((await ownerOf(authorityKeyFile(folder))) === undefined) return [];
+  if ((await unlockKeys.read()).some((one) => one.reveal() === key.reveal())) return [];
+  const what = "this folder lacks the swarm's unlock key, which cannot be fetched once all managers have stopped";
+  return [warning("certificates.unlock-key-missing", "swarm", what, belt("swarm unlock-key"))];
 }
 
 type Warning = Required<Pick<FindingReport, "fix" | "what">>;

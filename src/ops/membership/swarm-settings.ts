@@ -5,7 +5,7 @@ import { describeChange, settingsToChange } from "../../core/plan/swarm-settings
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmObject, SwarmSettings } from "../../swarm/engine.ts";
 import { defaultDataPathPort } from "../../swarm/ports.ts";
-import { rememberUnlockKey } from "./unlock.ts";
+import { onlyCopy, rememberUnlockKey } from "./unlock.ts";
 
 /**
  * Reads the settings of the swarm that the machines form, or were found in, before anything is changed. The journal keeps the
@@ -54,5 +54,6 @@ export async function keepSwarmSettings(
   if (change.autolock ?? settings.autolock) await rememberUnlockKey(context, managers, signal);
   if (changes.length === 0) return { swarm, isChanged: false };
   emit(context, { event: "note", message: `changed the swarm's settings: ${changes.join("; ")}` });
+  if (change.autolock) emit(context, { event: "note", message: onlyCopy });
   return { swarm, isChanged: true };
 }

@@ -10,6 +10,10 @@ import type { Secret } from "../../util/secret.ts";
 
 type KeyHolder = Pick<ClusterContext, "unlockKeys">;
 
+/** The note for whoever has made an unlock key. The folder may be a pipeline's, which ends with its job. */
+export const onlyCopy =
+  "the new unlock key is only in this folder, not in older exports or backups, and the swarm cannot start without it once all managers have stopped. In a folder that you keep, fetch it now: belt swarm unlock-key";
+
 /**
  * Unlocks a manager if it waits for the unlock key, as it does after a restart in a swarm with autolock.
  *

@@ -59,5 +59,5 @@ export async function keyStatus(
       ...(last && { rotated: { at: last.at, by: last.by } }),
     };
   });
-  return { keys, findings: (await keyFindings(context, observed)).map(conditionOf) };
+  return { keys, findings: (await keyFindings(context, observed, signal)).map(conditionOf) };
 }

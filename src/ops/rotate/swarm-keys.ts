@@ -1,5 +1,5 @@
 /** The join tokens and the unlock key, which a manager replaces in one call. */
-import { type ClusterContext, machinesByName, reach } from "../../core/context.ts";
+import { type ClusterContext, emit, machinesByName, reach } from "../../core/context.ts";
 import { readNodeKey, usualRoot } from "../../core/hosts/swarm-state.ts";
 import { leaderAmong } from "../../core/observe/leader.ts";
 import { observeSwarm } from "../../core/observe/observe.ts";
@@ -12,7 +12,7 @@ import { unlockedNodeKey } from "../../swarm/node-key.ts";
 import { BeltError } from "../../util/errors.ts";
 import { subject } from "../../util/ranges/ranges.ts";
 import type { Secret } from "../../util/secret.ts";
-import { rememberUnlockKey } from "../membership/unlock.ts";
+import { onlyCopy, rememberUnlockKey } from "../membership/unlock.ts";
 import { type KeyRotation, noteReplaced, type Stepping, withoutSwarm } from "./key-rotation.ts";
 
 type Kind = "tokens" | "unlock-key";
@@ -105,5 +105,6 @@ async function replace(
         },
       );
   }
+  if (kind === "unlock-key") emit(context, { event: "note", message: onlyCopy });
   await noteReplaced(context, kind, { from }, signal);
 }

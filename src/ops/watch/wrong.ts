@@ -32,8 +32,15 @@ export function movedServices(placements: Placements): readonly (readonly [strin
   return movedFindings(placements).map((one) => [`moved ${one.subject}`, findingLine(one)]);
 }
 
-/** These have their own alerts, except the last, which is a choice in the cluster file. */
-const unalerted: readonly unknown[] = ["services.left-data", "backup.verify-failed", "backup.volumes-unset"];
+const unalerted: readonly unknown[] = [
+  // These have their own alerts.
+  "services.left-data",
+  "backup.verify-failed",
+  // A choice in the cluster file.
+  "backup.volumes-unset",
+  // It is about the folder that asks, and its fix would not reach the watcher's.
+  "certificates.unlock-key-missing",
+];
 
 /** These share their fix with other findings, each of which needs an alert of its own; or keep one alert while their machines change. */
 const keyedBySubject: readonly unknown[] = [

@@ -142,6 +142,7 @@ const monitored =
 
 /** A service that exited with 0 is most likely a finished one-shot, even if its container is no longer there to prove it. */
 function failsCheck({ kind, name, code = "", service }: Condition): boolean {
+  if (code === "certificates.unlock-key-missing") return false; // a folder that only monitors needs no such key
   if (kind === "warning") return name === "nodes" || monitored.test(code);
   if (code === "dns.unknown") return false; // monitoring need not have the credentials of the DNS service
   if (code === "balancer.header.unknown") return false; // nor a route to the balancer's ports

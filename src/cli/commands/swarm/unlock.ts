@@ -4,7 +4,7 @@ import { rotates } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import { endIfDryRun, wouldDo } from "../../dry-run.ts";
 import { workOnNamed } from "../../named-work.ts";
-import { openCluster } from "../../open-cluster.ts";
+import { notesTo, openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
 
 /** Unlocks managers that were restarted in a swarm with autolock. */
@@ -38,7 +38,7 @@ export const swarmUnlock: CliCommand = {
 export const swarmUnlockKey: CliCommand = {
   usage: "[rotate]",
   details:
-    "belt has its own copy of the key, and does not need this command. Keep another copy with the passphrase of your backups.",
+    "It also stores the key in this folder, which lacks one that was made elsewhere. Keep another copy with the passphrase of your backups.",
   options: [dryRun],
   examples: [
     ["belt swarm unlock-key", "The key, from a running manager"],
@@ -48,7 +48,7 @@ export const swarmUnlockKey: CliCommand = {
   changes: ({ args }) => args[0] === "rotate",
   run: async (call, context) => {
     const rotate = rotates(call, "belt swarm unlock-key");
-    await using cluster = await openCluster(context);
+    await using cluster = await openCluster(context, rotate ? notesTo(context) : undefined);
     wouldDo(context, `${rotate ? "replace" : "print"} the unlock key of ${cluster.name}`);
     const key = await cluster.nodes.unlockKey({ rotate }, context.signal);
     if (!key) throw (await import("../../../ops/rotate/swarm-keys.ts")).noAutolock(cluster.name);
