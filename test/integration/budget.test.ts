@@ -43,7 +43,11 @@ it("everyday commands cost no more than they did", async () => {
   const machines = await Promise.all(["mg1", "node1", "node2"].map((name) => rig.machine(name)));
   await Promise.all(machines.map((machine) => machine.script(watchCommands({ typed: false }))));
   for (const [command, most] of budgets) {
-    const cost = await costOf(rig, machines, command.split(" "));
+    let cost = await costOf(rig, machines, command.split(" "));
+    // A manager that is silent for 250 ms is asked whether it runs. That is the cost of a busy host, unless it comes every time.
+    for (let tries = 1; tries < 5 && cost.called.includes("GET /version"); tries++) {
+      cost = await costOf(rig, machines, command.split(" "));
+    }
     expect(cost.files, command).toBeGreaterThan(0);
     expect(cost.calls > 0, command).toBe(most.calls > 0);
     const more = {
@@ -91,9 +95,8 @@ groups:
   }
 });
 
-async function costOf(rig: Rig, machines: readonly Outside[], words: readonly string[]): Promise<Cost> {
-  const calls = async (): Promise<number> =>
-    (await Promise.all(machines.map((machine) => machine.script(engineLog)))).flatMap(callsIn).length;
+async function costOf(rig: Rig, machines: readonly Outside[], words: readonly string[]) {
+  const calls = async () => (await Promise.all(machines.map((machine) => machine.script(engineLog)))).map(callsIn);
   const before = await calls();
   await Promise.all(machines.map((machine) => machine.script(": >/var/log/commands")));
   await using folder = await temporaryFolder();
@@ -106,9 +109,11 @@ async function costOf(rig: Rig, machines: readonly Outside[], words: readonly st
   expect(opens, `belt ${words[0]} loads TLS`).not.toContain(env.NODE_EXTRA_CA_CERTS);
   const opened = opens.matchAll(/openat\([^"]+"[^"]+\/dist\/([^"]+\.js)".* = \d/g);
   const logs = await Promise.all(machines.map((machine) => machine.run("cat", "/var/log/commands")));
+  const called = (await calls()).flatMap((all, index) => all.slice(before[index]?.length));
   return {
     files: new Set([...opened].map(([, file]) => file)).size,
     commands: Math.max(...logs.map((log) => commandsIn(log).length)),
-    calls: (await calls()) - before,
+    calls: called.length,
+    called,
   };
 }
