@@ -104,6 +104,12 @@ export function describeFaults(open: () => Promise<Scene>, cases: readonly Fault
   it.each(cases)("$rung: $title", async (fault) => {
     const { rung, cause, isHidden, isUnknown, beside = [], mend } = fault;
     await fault.put(scene);
+    // A fault that is left in place would fail every later case.
+    await using failed = new AsyncDisposableStack();
+    failed.defer(async () => {
+      await mend?.(scene).catch(() => {});
+      await belt("up", "--yes");
+    });
     const rungs = (faults) => faults.map((one) => one.rung).toSorted();
     const expected = [rung, ...beside].toSorted();
     const isCertain = ({ kind }) => isUnknown || kind !== "unknown";
@@ -144,6 +150,7 @@ export function describeFaults(open: () => Promise<Scene>, cases: readonly Fault
       }
     }
 
+    failed.move();
     await mend?.(scene);
     const fix = [mend ? "belt up" : found.fix, fault.after ?? []].flat().join(" && ");
     const { code, output } = await runShell(scene.folder, fix, ["--yes"]);
