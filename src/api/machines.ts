@@ -110,7 +110,12 @@ export function machinesOn(context: ClusterContext, { find }: ObservationCache):
         context,
         { command: "create", enforces: ["firewall"], machines, file, signal: outer },
         async ({ context: inner, save, signal }) =>
-          (await adHoc()).createNamed(requireFresh(inner), machines, { ...options, save }, signal),
+          (await adHoc()).createNamed(
+            requireFresh(inner),
+            machines,
+            { ...options, save, writesFile: file !== undefined },
+            signal,
+          ),
       ),
     bootstrap: (names, { acceptPause = false }, outer) =>
       underLock(

@@ -37,12 +37,18 @@ interface CreateOptions extends Saving {
 export async function createNamed(
   context: ClusterContext,
   names: readonly string[],
-  options: CreateOptions,
+  { writesFile, ...options }: CreateOptions & { readonly writesFile: boolean },
   signal: AbortSignal,
 ): Promise<Outcome> {
   const results = new RunResults(context);
   const machines = await makeNamed(context, names, { ...options, results }, signal);
-  return conclude(context, results, machines, `belt create ${options.size ?? "SIZE"} ${[...results.failed].join(" ")}`);
+  const flags = [
+    ...(options.bare ? ["--bare"] : []),
+    ...(options.bare && options.noWait ? ["--no-wait"] : []),
+    ...(writesFile ? [] : ["--no-file"]),
+  ];
+  const again = quoteCommand(["belt", "create", options.size ?? "SIZE", ...results.failed, ...flags]);
+  return conclude(context, results, machines, again);
 }
 
 /** Does the work of {@link createNamed} as a part of another command. Resolves with the machines that were made. */

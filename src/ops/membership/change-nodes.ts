@@ -72,13 +72,25 @@ export async function changeNodes(context: LiveCluster, request: ChangeNodes, si
   const left = targets.filter((view) => !done.includes(view)).map(({ name }) => name);
   if (results.failures.length === 0 && left.length === 0)
     await context.journal.closeOpen(({ operation, on }) => ofNodes.has(operation) && request.names.includes(on));
-  const resumeCommand = quoteCommand(["belt", "swarm", request.change.kind, compressNames(left)]);
+  const resumeCommand = quoteCommand([
+    "belt",
+    "swarm",
+    request.change.kind,
+    compressNames(left),
+    ...labelArguments(request.change),
+  ]);
   return conclude(
     context,
     results,
     done.map(({ machine }) => machine),
     resumeCommand,
   );
+}
+
+/** The labels of a change as they are typed. */
+function labelArguments(change: NodeChange): readonly string[] {
+  if (change.kind !== "label") return [];
+  return [...Object.entries(change.set).map((label) => label.join("=")), ...change.drop.map((key) => `${key}-`)];
 }
 
 /** A node as it is after a change of its labels or its role; `undefined` for other changes. */
