@@ -32,7 +32,6 @@ const root = path.resolve(import.meta.dirname, "..");
 const library = {
   index: "src/index.ts",
   "conformance/index": "src/conformance/index.ts",
-  backports: "release/backports.ts",
 };
 const toBeLicenses = "the licenses, once it is known what is inside";
 
@@ -142,7 +141,6 @@ export async function bundle({ withLibrary, more = [] }: Wish): Promise<Bundle> 
     comments: false,
     chunkFileNames: "[name]-[hash].js",
     codeSplitting: gathering(),
-    intro: (chunk) => (withLibrary && chunk.isEntry ? loadingBackports(chunk.fileName) : ""),
   });
   const chunks = output.filter((one): one is OutputChunk => one.type === "chunk");
   const inside = [...(await packagesOf([...chunks.flatMap(({ moduleIds }) => moduleIds), ...pageModules])), ...more];
@@ -157,12 +155,6 @@ export async function bundle({ withLibrary, more = [] }: Wish): Promise<Bundle> 
     ["NOTICES.txt", notices],
   ]);
   return { files: new Map(files), papers };
-}
-
-/** The line with which an entry of the package begins. */
-function loadingBackports(entry: string): string {
-  const file = path.posix.relative(path.posix.dirname(entry), "backports.js");
-  return entry === "backports.js" ? "" : `if (process.version.startsWith("v20.")) require("./${file}");`;
 }
 
 /** The same code in ASCII, which V8 reads without decoding. */

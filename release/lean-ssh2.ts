@@ -14,22 +14,10 @@ const unused: Readonly<Record<string, string>> = {
   });`,
 };
 
-/**
- * Where ssh2 keeps the keys of AES-GCM as bytes. It makes a cipher for each packet, and Node.js 24 throws and catches two errors to learn
- * that a key is no KeyObject, which takes longer than the encryption.
- */
-const packetKeys = /(this\._(?:enc|decipher)Key = )(\w+\.\w+Key);/g;
-
-function withKeyObjects(code: string): string {
-  if (code.match(packetKeys)?.length !== 2) throw new Error("ssh2 has changed: see packetKeys in release/lean-ssh2.ts");
-  return code.replace(packetKeys, '$1require("crypto").createSecretKey($2);');
-}
-
 /** Bundles only the client of ssh2, and none of its native parts: it does without them if they fail to load. */
 export const leanSsh2: Plugin = {
   name: "lean-ssh2",
   resolveId: { filter: { id: /\.node$|^cpu-features$/ }, handler: () => "\0native" },
-  transform: { filter: { id: /\/ssh2\/lib\/protocol\/crypto\.js$/ }, handler: withKeyObjects },
   load: {
     filter: { id: /^\0native$|\/ssh2\/lib\// },
     handler: (id) =>

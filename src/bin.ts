@@ -1,8 +1,7 @@
 #!/usr/bin/env node
 // Also an old Node.js, from 12 on, must read this file to its end, to say which one it needs: no import statement, no await at the
-// top, no `?.` or `??`. The sources need the Node.js of a checkout; built, they are lowered to what package.json has in `engines`.
-const isSource = /\.ts$/.test(String(process.argv[1]));
-const least = isSource ? "24" : /^(1\d|20)\./.test(process.versions.node) ? "20.19" : "22.13";
+// top, no `?.` or `??`.
+const leastNode = 26;
 
 async function start(): Promise<void> {
   try {
@@ -28,8 +27,6 @@ async function start(): Promise<void> {
   } catch {} // then each start compiles
   // Each schema is used a few times: to compile it first, as zod does by default, takes longer. Schemas ask when they are made.
   Object.assign(globalThis, { __zod_globalConfig: { jitless: true } });
-  // The AWS SDK warns that its future versions need a newer Node.js, which is not the user's concern.
-  if (least === "20.19") process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] = "true";
   limitGarbage();
   const { realIo } = await import("./cli/host/dependencies.ts");
   const { main } = await import("./cli/main.ts");
@@ -92,8 +89,6 @@ function keepCompiled(folder: string): void {
     if (path.dirname(file) !== own) return others(module, file);
     const kept = path.join(folder, `${made}-${path.basename(file)}`);
     const source = fs.readFileSync(file);
-    // On Node.js 20, kept code cannot import.
-    if (least === "20.19" && source.includes("import(")) return others(module, file);
     const cachedData = read(kept, source);
     const code = `(function (exports, require, module, __filename, __dirname) {${source.toString("latin1")}\n})`;
     const importing = { importModuleDynamically: vm.constants.USE_MAIN_CONTEXT_DEFAULT_LOADER };
@@ -139,11 +134,6 @@ function hideLoaderWarning(): void {
 }
 
 process.exitCode = 1; // until the command itself has ended
-if (rank(process.versions.node) >= rank(least)) void start();
-else process.stderr.write(`belt needs Node.js ${least} or newer; this is ${process.version} (${process.execPath})\n`);
-
-/** A number that grows with the version. */
-function rank(version: string): number {
-  const [major = 0, minor = 0] = version.split(".").map(Number);
-  return major * 1000 + minor;
-}
+if (Number.parseInt(process.versions.node, 10) >= leastNode) void start();
+else
+  process.stderr.write(`belt needs Node.js ${leastNode} or newer; this is ${process.version} (${process.execPath})\n`);

@@ -29,8 +29,7 @@ async function kept(): Promise<Readonly<Record<string, readonly [size: number, a
 it("compiled code is written when a command first runs, and then only read", async () => {
   expect(await belt("--help")).toMatchObject({ code: 0 });
   const first = await kept();
-  const [[start = "", [size] = [0]] = []] = Object.entries(first);
-  expect(start).toMatch(/-start-\S+\.js$/);
+  const [start, [size]] = Object.entries(first).find(([name]) => name.includes("-start-"));
   expect(await belt("--help")).toMatchObject({ code: 0 });
   expect(await kept()).toEqual(first);
 

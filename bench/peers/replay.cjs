@@ -1,18 +1,7 @@
 // The least that brings up a fleet: for each address, it opens one connection and sends the commands and requests that belt used for one
 // worker. It computes, checks and stores nothing. Arguments: the file with the calls and the addresses, and the private key.
-const crypto = require("node:crypto");
 const { readFileSync } = require("node:fs");
 const net = require("node:net");
-
-// A floor needs the savings that belt makes in ssh2. This is the one of release/lean-ssh2.ts: a key is prepared once, not for each packet.
-const prepared = new WeakMap();
-for (const name of ["createCipheriv", "createDecipheriv"]) {
-  const create = crypto[name];
-  crypto[name] = (cipher, bytes, ...rest) => {
-    if (!prepared.has(bytes)) prepared.set(bytes, crypto.createSecretKey(bytes));
-    return create(cipher, prepared.get(bytes), ...rest);
-  };
-}
 const { Client, utils } = require("ssh2");
 
 const { calls, addresses } = JSON.parse(readFileSync(process.argv[2], "utf8"));
@@ -20,7 +9,7 @@ const key = utils.parseKey(readFileSync(process.argv[3]));
 const algorithms = { kex: ["curve25519-sha256"], cipher: ["aes128-gcm@openssh.com"] };
 const opened = (open) => new Promise((resolve, reject) => open((error, it) => (error ? reject(error) : resolve(it))));
 
-/** The other saving: writes that follow each other are one system call. */
+/** A floor needs the saving that belt makes: writes that follow each other are one system call. */
 class GatheringSocket extends net.Socket {
   write(...given) {
     if (this.writableCorked === 0) {

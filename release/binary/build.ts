@@ -19,8 +19,6 @@ const execute = promisify(execFile);
 const root = path.resolve(import.meta.dirname, "../..");
 const out = path.join(root, "release/out");
 const here = `${process.platform}-${process.arch}`;
-/** The mark in Node.js that says whether a program is inside (https://nodejs.org/api/single-executable-applications.html). */
-const fuse = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 /** MiB of new objects before V8 first looks which are still used: a short command ends before. What V8 compiled fits only the same options. */
 const heap = "--min-semi-space-size=16";
 
@@ -35,13 +33,11 @@ async function build(platform: string): Promise<void> {
     const { files, papers } = await bundle({ withLibrary: false, more: [inside] });
     await writeProgram(program, files);
     if (platform === here) await compile(program, stage);
-    const blob = await writeBlob(program, stage, inside.version);
     const file = path.join(out, `belt-${platform}`);
     await rm(file, { force: true }); // it may be running
-    const plain = await readFile(path.join(node, "bin/node"));
-    await writeFile(file, isMac ? plain : withoutSymbols(plain), { mode: 0o755 });
-    const segment = isMac ? ["--macho-segment-name", "NODE_SEA"] : [];
-    await execute("postject", [file, "NODE_SEA_BLOB", blob, "--sentinel-fuse", fuse, ...segment]);
+    const executable = path.join(node, "bin/node");
+    if (!isMac) await writeFile(executable, withoutSymbols(await readFile(executable)));
+    await writeExecutable(file, { program, executable, version: inside.version }, stage);
     if (isMac && process.platform === "darwin") await execute("codesign", ["--force", "--sign", "-", file]);
     await writeFile(`${file}.cdx.json`, papers.get("sbom.cdx.json") ?? "");
     await writeArchive(file, papers, path.join(stage, "archive"));
@@ -74,22 +70,28 @@ async function compile(program: string, stage: string): Promise<void> {
   await execute(process.execPath, words, { cwd: home, env: { PATH: process.env["PATH"], HOME: home } });
 }
 
-/** Writes what Node.js gets inside: the files of the program, and what runs first. Only the same version can write that. */
-async function writeBlob(program: string, stage: string, version: string): Promise<string> {
-  const [main, output, config] = [
-    path.join(stage, "start.cjs"),
-    path.join(stage, "blob"),
-    path.join(stage, "sea.json"),
-  ];
+interface Parts {
+  /** The folder of the program's files. */
+  readonly program: string;
+  /** The Node.js that they go into, and its version. */
+  readonly executable: string;
+  readonly version: string;
+}
+
+/** Puts the files of the program, and what runs first, into a copy of Node.js. Only the same version can do that. */
+async function writeExecutable(output: string, { program, executable, version }: Parts, stage: string): Promise<void> {
+  const [main, config] = [path.join(stage, "start.cjs"), path.join(stage, "sea.json")];
   await using start = await rolldown({ input: path.join(import.meta.dirname, "start.ts"), platform: "node" });
   await start.write({ file: main, format: "cjs" });
   const assets = Object.fromEntries((await readdir(program)).map((name) => [name, path.join(program, name)]));
   const execArgv = [heap, "--disable-warning=ExperimentalWarning"]; // loading providers by others is one
-  await writeFile(config, JSON.stringify({ main, output, assets, execArgv, disableExperimentalSEAWarning: true }));
+  await writeFile(
+    config,
+    JSON.stringify({ main, executable, output, assets, execArgv, disableExperimentalSEAWarning: true }),
+  );
   const other = version !== process.versions.node && path.join(stage, "writer");
   if (other) await fetchNode(here, other, version);
-  await execute(other ? path.join(other, "bin/node") : process.execPath, ["--experimental-sea-config", config]);
-  return output;
+  await execute(other ? path.join(other, "bin/node") : process.execPath, ["--build-sea", config]);
 }
 
 const [, , ...platforms] = process.argv;

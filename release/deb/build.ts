@@ -83,7 +83,7 @@ Maintainer: beltkit developers <beltkit@localhost>
 Installed-Size: ${sizeKiB}
 Section: admin
 Priority: optional
-${repository ? `Homepage: ${repository}\n` : ""}Depends: libc6 (>= 2.28), libstdc++6, openssh-client
+${repository ? `Homepage: ${repository}\n` : ""}Depends: libc6 (>= 2.28), libstdc++6, libatomic1, openssh-client
 Recommends: systemd-container, mmdebstrap, iproute2, iptables
 Suggests: docker-cli | docker.io
 Description: create machines and form a Docker Swarm from them

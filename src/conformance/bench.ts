@@ -33,9 +33,7 @@ export class Bench {
 
   /** The provider for a cluster, opened at first use. */
   provider(clusterId = this.clusterId): Promise<Provider> {
-    const opening = this.#open.get(clusterId) ?? this.subject.open(clusterId);
-    this.#open.set(clusterId, opening);
-    return opening;
+    return this.#open.getOrInsertComputed(clusterId, () => this.subject.open(clusterId));
   }
 
   /** A valid request, in the first cluster. */

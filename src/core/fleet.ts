@@ -97,8 +97,7 @@ export class Fleet implements AsyncDisposable {
   /** A machine as its provider lists it now; `undefined` if it is not there. One list serves all who ask while another is under way. */
   async lookAt(machine: Machine, signal: AbortSignal): Promise<Machine | undefined> {
     const lookup: Lookup = { machine, signal };
-    const lookups = this.#lookups.get(machine.provider) ?? new Gathering((some) => this.#see(some));
-    this.#lookups.set(machine.provider, lookups);
+    const lookups = this.#lookups.getOrInsertComputed(machine.provider, () => new Gathering((some) => this.#see(some)));
     await lookups.add([lookup]);
     return lookup.seen;
   }

@@ -63,9 +63,7 @@ const exported = new WeakMap<KeyObject, Buffer>();
 
 /** A public key as DER. It is kept, because OpenSSL takes longer to export a key than to sign with one. */
 export function spkiOf(key: KeyObject): Buffer {
-  const der = exported.get(key) ?? key.export({ type: "spki", format: "der" });
-  exported.set(key, der);
-  return der;
+  return exported.getOrInsertComputed(key, () => key.export({ type: "spki", format: "der" }));
 }
 
 function extension(id: string, value: Der, critical?: "critical"): Der {

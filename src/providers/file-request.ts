@@ -9,5 +9,4 @@ export interface FileWish {
 
 /** An error in a {@link FileWish}: the size or option that is invalid, and why. */
 export type FileFault =
-  | { readonly size: string; readonly message: string }
-  | { readonly option: string; readonly message: string };
+  { readonly size: string; readonly message: string } | { readonly option: string; readonly message: string };

@@ -9,8 +9,7 @@ type OpenChannel = (done: (error: Error | undefined, channel: ClientChannel) => 
 
 /** A channel, or the reason why the machine refused one although the connection works. */
 export type Opened =
-  | { readonly kind: "open"; readonly channel: ClientChannel }
-  | { readonly kind: "refused"; readonly error: Error };
+  { readonly kind: "open"; readonly channel: ClientChannel } | { readonly kind: "refused"; readonly error: Error };
 
 /** The slot that a channel takes. It is released when the channel is closed, or by the caller if it is refused. */
 interface Slot {

@@ -57,9 +57,7 @@ export function createConnect(options: ConnectOptions): Connect {
   return async (target, signal, onWaiting = () => {}, onProgress = undefined) => {
     const parsed = (secret: Secret): ParsedKey => {
       const text = secret.reveal();
-      const one = keys.get(text) ?? parsePrivateKey(text, target);
-      keys.set(text, one);
-      return one;
+      return keys.getOrInsertComputed(text, () => parsePrivateKey(text, target));
     };
     const [key, otherKeys] = [parsed(target.privateKey), target.otherKeys?.map(parsed)];
     const link = await dial(
@@ -249,6 +247,7 @@ async function authenticated({ target, settings, socket, pinned, handshake }: En
   try {
     await ready(client, handshake, () => {
       client.connect({ ...configOf(link, settings, pinned), sock: socket, hostVerifier: verify });
+      link.endWhenFlooded();
       logInEarly(client, [settings.key, ...(settings.otherKeys ?? [])]);
     });
     return link;

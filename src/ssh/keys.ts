@@ -48,7 +48,7 @@ export function keyPairsIn(text: string): readonly KeyPair[] {
 /** The strings that follow each other in some bytes. The one at `numberAt` is a number, which has no content. */
 function fieldsIn(bytes: Buffer, numberAt?: number): readonly Buffer[] {
   const fields: Buffer[] = [];
-  for (let at = 0; at + 4 <= bytes.length; ) {
+  for (let at = 0; at + 4 <= bytes.length;) {
     const length = fields.length === numberAt ? 0 : bytes.readUInt32BE(at);
     fields.push(bytes.subarray(at + 4, at + 4 + length));
     at += 4 + length;

@@ -7,6 +7,7 @@ import { following } from "../util/async/following.ts";
 import { isBeltError } from "../util/errors.ts";
 import type { Target } from "./connection.ts";
 import { connectionClosed, doesNotWait } from "./failures.ts";
+import { onOverrun } from "./flow-control.ts";
 import { KeptStreams } from "./kept-streams.ts";
 import type { OnWaiting } from "./waiting.ts";
 
@@ -16,12 +17,6 @@ const MAX_SESSIONS = 8;
 const MAX_DIALS = 4;
 /** sshd has no such limit for forwarded sockets; this one limits its file descriptors. The engine's client may keep 32 of them. */
 const MAX_STREAMS = 96;
-/**
- * How much data of a channel may wait for its reader. A server must stop at ssh2's window of 2 MiB, but ssh2 does not enforce
- * that.
- */
-const MOST_UNREAD_BYTES = 8 * 1024 ** 2;
-
 /** What carries a connection, and the callback for a machine that takes long. */
 interface Wire {
   readonly client: Client;
@@ -58,7 +53,6 @@ export class Link {
     // The caller creates the link before ssh2 registers its own listeners, so that these run first.
     wire.socket.on("end", () => this.#lose(undefined));
     wire.socket.on("close", () => this.#lose(undefined));
-    wire.socket.on("data", () => this.#stopFlood());
     wire.client.on("error", (cause) => {
       this.#lose(cause);
       wire.socket.destroy();
@@ -86,6 +80,7 @@ export class Link {
   /** Tracks a channel until it is closed on both sides, then runs `released`. */
   adopt(channel: ClientChannel, released: () => void): void {
     this.#channels.add(channel);
+    closeWithoutFlushing(channel);
     channel.on("close", () => {
       this.#channels.delete(channel);
       released();
@@ -110,6 +105,14 @@ export class Link {
     this.lost.addEventListener("abort", timer.stop, { once: true });
   }
 
+  /** Ends the connection when the peer ignores flow control. Call it once the client has begun to connect. */
+  endWhenFlooded(): void {
+    onOverrun(this.client, () => {
+      this.#lose(doesNotWait(this.target));
+      this.#socket.destroy();
+    });
+  }
+
   /** Ends the connection from this side; work in progress fails with `ssh.closed`. */
   close(): void {
     this.#lose(new Error("belt closed the connection"));
@@ -122,15 +125,6 @@ export class Link {
     if (this.lost.aborted) return;
     this.#lost.abort(isBeltError(cause, "ssh.too-much") ? cause : connectionClosed(this.target, cause));
   }
-
-  #stopFlood(): void {
-    for (const channel of this.#channels) {
-      if (channel.readableLength + channel.stderr.readableLength <= MOST_UNREAD_BYTES) continue;
-      this.#lose(doesNotWait(this.target));
-      this.#socket.destroy();
-      return;
-    }
-  }
 }
 
 /** Closes a channel from this side and discards remaining data, so that its end is noticed and its slot released. */
@@ -141,7 +135,19 @@ export function abandon(channel: ClientChannel): void {
 }
 
 /**
- * Marks a channel as closed for writing. Otherwise ssh2 (1.17) throws from inside a stream, where nobody can catch it, when
+ * Makes a channel drop its unsent input when it is closed. ssh2 would wait until all of it is sent. Then a command that was given up
+ * would still get its input, and one that ended without reading would keep its session on the server for good.
+ */
+function closeWithoutFlushing(channel: ClientChannel): void {
+  const { close } = channel;
+  channel.close = (): void => {
+    Reflect.set(channel, "_chunk", undefined);
+    close.call(channel);
+  };
+}
+
+/**
+ * Marks a channel as closed for writing. Otherwise ssh2 throws from inside a stream, where nobody can catch it, when
  * something is written, closed or merely read after its connection has ended.
  */
 function retire(channel: ClientChannel): void {

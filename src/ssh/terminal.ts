@@ -60,10 +60,11 @@ async function join(channel: ClientChannel, { link, streams, signal }: Join): Pr
     const size = streams.size();
     if (size) channel.setWindow(size.rows, size.columns, 0, 0);
   };
+  const all: readonly NodeJS.EventEmitter[] = [streams.stdin, streams.stdout, streams.stderr];
   const hasTerminal = streams.size() !== undefined;
   const stopResizing = streams.onResize(resize);
   signal.addEventListener("abort", giveUp, { once: true });
-  for (const stream of [streams.stdin, streams.stdout, streams.stderr]) stream.on("error", hungUp);
+  for (const stream of all) stream.on("error", hungUp);
   endOfCommand(channel, link).then(resolve, reject);
   try {
     signal.throwIfAborted();
@@ -75,7 +76,7 @@ async function join(channel: ClientChannel, { link, streams, signal }: Join): Pr
     if (hasTerminal) streams.setRawMode(false);
     stopResizing();
     signal.removeEventListener("abort", giveUp);
-    for (const stream of [streams.stdin, streams.stdout, streams.stderr]) stream.off("error", hungUp);
+    for (const stream of all) stream.off("error", hungUp);
     streams.stdin.unpipe(channel);
     channel.unpipe(streams.stdout);
     channel.stderr.unpipe(streams.stderr);

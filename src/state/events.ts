@@ -117,13 +117,4 @@ export type Emit = (event: BeltEvent) => void;
 
 /** The state of a machine while it joins or leaves the cluster. */
 export type NodeState =
-  | "intended"
-  | "creating"
-  | "booting"
-  | "reachable"
-  | "engine"
-  | "joined"
-  | "ready"
-  | "draining"
-  | "left"
-  | "removed";
+  "intended" | "creating" | "booting" | "reachable" | "engine" | "joined" | "ready" | "draining" | "left" | "removed";

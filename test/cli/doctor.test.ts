@@ -9,7 +9,7 @@ import { belt, fakeCluster, libraryOf, type Run } from "./fakes.ts";
 const good: HostView = {
   uid: 0,
   platform: "linux",
-  nodeVersion: "v24.0.0",
+  nodeVersion: "v26.0.0",
   memoryBytes: 4 * 1024 ** 3,
   freeBytes: async () => 100 * 1024 ** 3,
   findProgram: async (name) => `/usr/bin/${name}`,

@@ -126,7 +126,7 @@ export function fakeHost(change: Partial<Host> = {}): Host {
     pid: 4711,
     hostname: "laptop",
     platform: "linux",
-    nodeVersion: "v24.0.0",
+    nodeVersion: "v26.0.0",
     ownCommand: ["/usr/bin/node", "/opt/belt.js"],
     beltVersion: async () => "1.2.3",
     findProgram: async () => undefined,

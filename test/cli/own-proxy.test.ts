@@ -1,6 +1,6 @@
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdir, writeFile } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { createServer } from "node:http";
 import path from "node:path";
 import { expect, it } from "vitest";
@@ -44,36 +44,6 @@ it.each([
   await ended;
   expect(request.url).toBe(cloud);
 });
-
-it.each([
-  ["hetzner-ha", "setGlobalProxyFromEnv", { HCLOUD_TOKEN: "x".repeat(64) }],
-  ["do-small", "setGlobalProxyFromEnv", { DIGITALOCEAN_ACCESS_TOKEN: "top-secret" }],
-  ["aws-ha", "--use-env-proxy", aws],
-])(
-  "on a Node.js that would go around the proxy, belt makes no call for %s, and says which one would not",
-  async (template, missing, credentials) => {
-    await using folder = await temporaryFolder();
-    await mkdir(path.join(folder.path, ".belt"));
-    const older = path.join(folder.path, "older.cjs");
-    const flags = "new Set([...process.allowedNodeEnvironmentFlags].filter((flag) => flag !== missing))";
-    await writeFile(
-      older,
-      `const missing = "${missing}"; delete require("node:http")[missing];
-     Object.defineProperty(process, "allowedNodeEnvironmentFlags", { value: ${flags} });`,
-    );
-    const env = {
-      PATH: process.env["PATH"],
-      HOME: folder.path,
-      OPERATORS: "203.0.113.7/32",
-      HTTPS_PROXY: "http://127.0.0.1:9",
-      ...credentials,
-    };
-    const words = ["--require", older, belt, "up", template, "--dry-run"];
-    const { status, stderr } = spawnSync(process.execPath, words, { cwd: folder.path, env, encoding: "utf8" });
-    expect(stderr).toMatch(/^belt: Node\.js \S+ does not use the proxy in HTTPS_PROXY\nnext: .*NODE_USE_ENV_PROXY=1$/m);
-    expect(status).toBe(5);
-  },
-);
 
 it("NO_PROXY counts, and only an HTTP proxy is one", () => {
   const both = { HTTPS_PROXY: "http://proxy.example:3128", NO_PROXY: ".corp.example" };

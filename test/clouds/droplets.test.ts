@@ -129,7 +129,7 @@ describe("the list of droplets", () => {
     expect(first.droplets).toHaveLength(20);
     expect(first.meta.total).toBe(45);
     const names = [];
-    for (let next = `${rig.cloud.url}/v2/droplets`; next !== undefined; ) {
+    for (let next = `${rig.cloud.url}/v2/droplets`; next !== undefined;) {
       const { body } = await rig.send("GET", next.replace(rig.cloud.url, ""));
       names.push(...body.droplets.map(({ name }: { name: string }) => name));
       next = body.links.pages?.next;

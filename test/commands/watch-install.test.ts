@@ -83,6 +83,7 @@ async function openShop() {
   const answers = {
     "look for Node.js": () => "belt.systemd=yes\nbelt.processor=x86_64\n",
     "try belt": (name) => (seen.uploads.includes(name) ? "" : undefined),
+    "look for libatomic": () => "",
     "unpack belt": () => "",
     "install the watcher": (name) => stop(name).then(() => ""),
     "read the watcher's log": () =>
@@ -403,9 +404,9 @@ describe("what a watcher gets", () => {
   });
 
   it.each([
-    ["package", "darwin arm64", "v22.13.0", { node: "/bin/node", hasPackage: true }],
-    ["package", "linux x64", "v20.19.2", { node: "/bin/node", hasPackage: true }],
-    ["package", "linux x64", "v22.12.0", { executable: "/own", hasPackage: true }],
+    ["package", "darwin arm64", "v26.0.0", { node: "/bin/node", hasPackage: true }],
+    ["package", "linux x64", "v27.1.0", { node: "/bin/node", hasPackage: true }],
+    ["package", "linux x64", "v24.21.0", { executable: "/own", hasPackage: true }],
     ["single", "linux x64", "v24.0.0", { executable: "/own", hasPackage: false }],
     ["package", "linux arm64", "v18.20.0", "with Node.js v18.20.0, and this host is linux arm64"],
     ["single", "darwin x64", "v24.0.0", "this executable is for darwin x64"],

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { isCollection, parse, parseDocument } from "yaml";
 import { setInClusterFile } from "../../src/config/edit/edit.ts";
@@ -37,9 +37,9 @@ function inLines({ entries }: Written, indent = ""): string {
   return written.join("\n");
 }
 
-it("sets a key in a map of any style, and changes neither another value nor a comment", () => {
+it("sets a key in a map of any style, and changes neither another value nor a comment", async () => {
   const path = fc.array(keys, { minLength: 1, maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(map, path, fc.constantFrom("new", "a, b}", 9), fc.boolean(), (written, at, value, isCut) => {
       const text = isCut ? inLines(written).trimEnd() : inLines(written);
       const document = parseDocument(text);

@@ -71,7 +71,7 @@ async function restore(drilling: Drilling): Promise<void> {
   const up = isWhole(before) === "" ? undefined : commands["up"]?.({ cluster: rig.name, before, random });
   if (up) await killAndRetry(drilling, up, undefined);
   if ((await settled(drilling, isWhole)) !== "") {
-    for (let tries = 0; tries < 2 && (await rig.belt("up", "--yes", "--allow-remove")).code !== 0; ) tries += 1;
+    for (let tries = 0; tries < 2 && (await rig.belt("up", "--yes", "--allow-remove")).code !== 0;) tries += 1;
     if ((await settled(drilling, isWhole)) !== "") {
       console.log("  nothing mends it: from nothing again");
       await rig.belt("down", rig.name, "--yes");

@@ -6,8 +6,7 @@ import { oneOf } from "../support/seeded.ts";
 
 /** How a run is ended from outside: after a time, or as soon as its journal has so many lines more. */
 export type Kill =
-  | { readonly signal: Signal; readonly afterMs: number }
-  | { readonly signal: Signal; readonly afterLines: number };
+  { readonly signal: Signal; readonly afterMs: number } | { readonly signal: Signal; readonly afterLines: number };
 
 type Signal = "SIGKILL" | "SIGINT" | "SIGTERM";
 

@@ -65,7 +65,7 @@ it("tells what is inside, and comes with its checksum", async () => {
   const { stdout } = await execute(path.join(out, name), ["version", "--licenses"]);
   for (const part of [
     /^beltkit .* \(Apache-2.0\)$/m,
-    /^node 24.* \(MIT\)$/m,
+    /^node 26.* \(MIT\)$/m,
     /^@aws-sdk\/client-ec2 /m,
     /^zod .* \(MIT\)$/m,
     /^https-proxy-agent 5.* \(MIT\)\n\nCopyright .*\n\nPermission /m, // it has no file with its license

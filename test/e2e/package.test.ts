@@ -7,7 +7,7 @@ import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/co
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import own from "../../package.json" with { type: "json" };
-import { fetchNodeForHere, oldestNodes } from "../support/other-nodes.ts";
+import { fetchNodeForHere, oldestNode } from "../support/other-nodes.ts";
 import { librariesIn } from "../support/papers.ts";
 import { snapshot } from "../support/snapshot.ts";
 import { temporaryFolder } from "../support/temporary.ts";
@@ -37,7 +37,7 @@ function places(): readonly string[] {
 const nodeOf = (version: string): string => path.join(nodes.path, version, "bin/node");
 
 async function fetchNodes(): Promise<void> {
-  for (const version of [...oldestNodes, tooOld]) await fetchNodeForHere(version, path.join(nodes.path, version));
+  for (const version of [oldestNode, tooOld]) await fetchNodeForHere(version, path.join(nodes.path, version));
 }
 
 /** What is published, in an empty project. Offline and without a cache: all of it is in the package. */
@@ -130,13 +130,11 @@ it("has types that fit its code, for import, require and bundlers", async () => 
   expect(result.problems.filter((one) => one.kind !== "NoResolution" || one.resolutionKind !== "node10")).toEqual([]);
 }, 120_000);
 
-describe.each([...oldestNodes, process.versions.node])("on Node.js %s", (version) => {
-  const node = (): string => (oldestNodes.includes(version) ? nodeOf(version) : process.execPath);
+describe.each([oldestNode, process.versions.node])("on Node.js %s", (version) => {
+  const node = (): string => (version === oldestNode ? nodeOf(version) : process.execPath);
 
   it("has every module that it loads at some time, those of all clouds too", async () => {
-    const modules = globSync("dist/**/*.js", { cwd: installed() }).filter(
-      (file) => !/\/(bin|backports)\.js$/.test(file),
-    );
+    const modules = globSync("dist/**/*.js", { cwd: installed() }).filter((file) => !/\/bin\.js$/.test(file));
     expect(modules.length).toBeGreaterThan(100);
     const script = `for (const file of ${JSON.stringify(modules)}) await import("./" + file); process.exit();`;
     await writeFile(installed("load-all.mjs"), `import "./dist/index.js";\n${script}`);
@@ -166,20 +164,8 @@ describe.each([...oldestNodes, process.versions.node])("on Node.js %s", (version
   });
 });
 
-it.each(oldestNodes)("says on Node.js %s which one third-party providers need", async (oldest) => {
-  const groups = "groups: { managers: { role: manager, machines: mg1 } }";
-  const file = path.join(folder.path, "mine.yml");
-  await writeFile(file, `version: 1\nname: shop\nprovider: mine\nproviders: { mine: ./mine.js }\n${groups}\n`);
-  await writeFile(path.join(folder.path, "mine.js"), "export default {};");
-  const words = [belt(), "plan", file, "--trust-provider", "mine"];
-  await expect(execute(nodeOf(oldest), words, { cwd: folder.path })).rejects.toMatchObject({
-    code: 2,
-    stderr: expect.stringContaining("next: Run belt on Node.js 22.15 or newer."),
-  });
-});
-
 it("says to a Node.js that is too old which one it needs, in one sentence", async () => {
-  const said = `belt needs Node.js 20.19 or newer; this is v${tooOld} (${nodeOf(tooOld)})\n`;
+  const said = `belt needs Node.js 26 or newer; this is v${tooOld} (${nodeOf(tooOld)})\n`;
   const refused = { code: 1, stdout: "", stderr: said };
   await expect(execute(nodeOf(tooOld), [belt(), "--version"])).rejects.toMatchObject(refused);
 });

@@ -3,7 +3,7 @@ import { mkdir, readFile, rm, symlink, truncate, writeFile } from "node:fs/promi
 import path from "node:path";
 import { promisify } from "node:util";
 import { armor, Encrypter } from "age-encryption";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { importCluster } from "../../src/ops/access/import-cluster.ts";
 import { Store } from "../../src/providers/local/store.ts";
@@ -68,7 +68,7 @@ describe("an exported cluster by others", () => {
   it("writes nothing outside of its own folder, whatever stands in it", async () => {
     expect(await imported(JSON.stringify(bundle))).toBe("dev");
     await fc.assert(
-      fc.asyncProperty(fc.array(change, { minLength: 1, maxLength: 2 }), async (changes) => {
+      fc.property(fc.array(change, { minLength: 1, maxLength: 2 }), async (changes) => {
         await imported(written(changes.reduce<unknown>(changed, bundle)));
       }),
       { numRuns: 100 },
@@ -101,7 +101,7 @@ describe("an exported cluster by others", () => {
     const open = (text: string) => () =>
       importCluster({ path: "/nowhere" }, { sealed: text, passphrase }, testDependencies("/"));
     await fc.assert(
-      fc.asyncProperty(fc.nat(whole.length - 30), fc.constantFrom("", "A", "\n", "-----"), async (at, put) => {
+      fc.property(fc.nat(whole.length - 30), fc.constantFrom("", "A", "\n", "-----"), async (at, put) => {
         const text = `${whole.slice(0, at)}${put}${put === "" ? "" : whole.slice(at + put.length)}`;
         if (text !== whole) expect(await unlessRefused(open(text))).toBeUndefined();
       }),
@@ -139,7 +139,7 @@ describe("a journal by others", () => {
       hasFile: fc.boolean(),
     });
     await fc.assert(
-      fc.asyncProperty(hostile, async ({ lines: all, command, hasFile }) => {
+      fc.property(hostile, async ({ lines: all, command, hasFile }) => {
         await using space = await temporaryFolder();
         const at = path.join(space.path, "a");
         restoreSnapshot(at, made);
@@ -252,7 +252,7 @@ describe("what providers remember, written by others,", () => {
     const whole = [cluster, machine, { version: 1, hosts: [host] }];
     expect(await read(whole)).toEqual(expect.arrayContaining([machine.id, host.hostname, host.jump]));
     await fc.assert(
-      fc.asyncProperty(fc.array(change, { minLength: 1, maxLength: 2 }), async (changes) => {
+      fc.property(fc.array(change, { minLength: 1, maxLength: 2 }), async (changes) => {
         const words = await read(Object.values(changes.reduce<unknown>(changed, whole) ?? {}));
         for (const [index, word] of (words ?? []).entries()) expect(word).toMatch(index < 7 ? part : harmless);
       }),

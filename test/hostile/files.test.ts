@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { openDescribed } from "../../src/api/open-cluster.ts";
 import { type ParsedSpec, parseSpec } from "../../src/config/read/parse-spec.ts";
@@ -164,12 +164,12 @@ describe("what is a credential", () => {
     expect(isCredential("WHERE", value)).toBe(true);
   });
 
-  it("letters and digits by chance look like one, and words do not", () => {
-    const sample = <T>(of: fc.Arbitrary<T>): readonly T[] => fc.sample(of, { numRuns: 2000, seed: 7 });
-    const random = sample(fc.string({ unit: fc.constantFrom(...letters), minLength: 40, maxLength: 40 }));
+  it("letters and digits by chance look like one, and words do not", async () => {
+    const sample = <T>(of: fc.Arbitrary<T>): Promise<T[]> => fc.sample(of, { numRuns: 2000, seed: 7 });
+    const random = await sample(fc.string({ unit: fc.constantFrom(...letters), minLength: 40, maxLength: 40 }));
     expect(random.filter((value) => isCredential("WHERE", value)).length).toBeGreaterThan(1900);
     const word = fc.constantFrom("Shop", "Database", "Cluster", "west", "Europe", "2026", "Node", "Backup", "-", ".");
-    const words = sample(fc.array(word, { maxLength: 8 })).map((parts) => parts.join(""));
+    const words = (await sample(fc.array(word, { maxLength: 8 }))).map((parts) => parts.join(""));
     expect(words.filter((value) => isCredential("WHERE", value))).toEqual([]);
   });
 

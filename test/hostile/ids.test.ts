@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { clusterFolder, machineFolder } from "../../src/providers/local/layout.ts";
 import { Store } from "../../src/providers/local/store.ts";
@@ -41,8 +41,8 @@ function unlessDamaged<T>(work: () => T, ...codes: readonly ("state.damaged" | "
 }
 
 describe("ids and names that others wrote", () => {
-  it("never lead out of the folder that they are looked for under", () => {
-    fc.assert(
+  it("never lead out of the folder that they are looked for under", async () => {
+    await fc.assert(
       fc.property(text, text, (clusterId, name) => {
         const cluster = unlessDamaged(() => clusterFolder("/root/of/all", clusterId), "state.damaged");
         if (cluster !== undefined) expect(path.dirname(cluster)).toBe("/root/of/all/clusters");
@@ -53,9 +53,9 @@ describe("ids and names that others wrote", () => {
     );
   });
 
-  it.each(["id", "name", "activeNode", "made"] as const)("are refused in an exported cluster's %s", (field) => {
+  it.each(["id", "name", "activeNode", "made"] as const)("are refused in an exported cluster's %s", async (field) => {
     expect(parseBundle(JSON.stringify(bundle))).toEqual(bundle);
-    fc.assert(
+    await fc.assert(
       fc.property(text, (word) => {
         const document = JSON.stringify({ ...bundle, [field]: field === "made" ? [word] : word });
         const taken = unlessDamaged(() => parseBundle(document), "usage.invalid");

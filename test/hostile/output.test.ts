@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { renderError } from "../../src/cli/render/error.ts";
 import { prefixLines } from "../../src/cli/render/machine-output.ts";
@@ -33,8 +33,8 @@ function expectShown(output: string): void {
 }
 
 describe("what others say is shown and not obeyed", () => {
-  it("in errors and their hints", () => {
-    fc.assert(
+  it("in errors and their hints", async () => {
+    await fc.assert(
       fc.property(said, said, (message, hint) => {
         expectShown(renderError(new BeltError("ssh.closed", `node1: ${message}`, { hint }), { paint, debug: true }));
         expect(renderError(new BeltError("spec.invalid", message), { paint, debug: false })).not.toMatch(obeyed);
@@ -42,8 +42,8 @@ describe("what others say is shown and not obeyed", () => {
     );
   });
 
-  it("in tables and in the output of many machines", () => {
-    fc.assert(
+  it("in tables and in the output of many machines", async () => {
+    await fc.assert(
       fc.property(said, (text) => {
         expect(table(["NAME"], [[text], ["x"]]).split("\n")).toHaveLength(4);
         expectShown(table(["NAME"], [[text]]));
@@ -54,7 +54,7 @@ describe("what others say is shown and not obeyed", () => {
 
   it("in what a command tells on its way, and in its JSON", async () => {
     await fc.assert(
-      fc.asyncProperty(said, fc.boolean(), async (text, json) => {
+      fc.property(said, fc.boolean(), async (text, json) => {
         let emit: Emit = () => {};
         const events: readonly BeltEvent[] = [
           { event: "note", at: 0, machine: "node1", message: text },

@@ -91,7 +91,7 @@ async function changeLeader(known?: string): Promise<string> {
 }
 
 it("runs the migration once for each deploy under a former leader", async () => {
-  for (const led = new Set(); !led.has(await leader()); ) led.add(await changeLeader());
+  for (const led = new Set(); !led.has(await leader());) led.add(await changeLeader());
   for (const tag of tags("calm")) {
     await deploy(tag);
     expect(await runsOf(tag), tag).toEqual([1, 1]);

@@ -209,7 +209,7 @@ async function killWhen(to: string, isSo: () => boolean): Promise<boolean> {
 it("is finished by the same command after a kill at each point of the journal", async () => {
   const steps = () => readFileSync(path.join(rig.state, "journal"), "utf8").match(/"kind":"(intent|outcome)"/g).length;
   let point = 0;
-  for (let isKilled = true; isKilled; ) {
+  for (let isKilled = true; isKilled;) {
     const [to, last] = [await other(), steps() + ++point];
     isKilled = await killWhen(to, () => steps() >= last);
     await must(rig, `volume move shop_pg ${to}`);

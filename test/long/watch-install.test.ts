@@ -79,9 +79,11 @@ systemctl daemon-reload && systemctl enable --now relay.socket`;
     expect(await readFile(path.join(rig.folder, "cluster.yml"), "utf8")).toBe(original);
   });
 
-  it("are installed on machines without Node.js, with secrets that only root can read", async () => {
+  it("are installed on machines without Node.js or its libatomic, with secrets that only root can read", async () => {
+    await rig.machine("mg2").script("dpkg --purge libatomic1");
     const run = await rig.belt("watch", "install", "mg[1:2]", "--yes");
     expect(run.code, said(run)).toBe(0);
+    expect(said(run)).toContain("installing libatomic1");
     expect((await watchers()).map(({ who, isAlive }) => `${who} ${isAlive}`).sort()).toEqual([
       "root on mg1 true",
       "root on mg2 true",

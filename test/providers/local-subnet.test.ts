@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   capacityOf,
@@ -62,12 +62,12 @@ describe("a cluster's network", () => {
     expect(freeSubnet([net("172.16.0.0/12")])).toBeUndefined();
   });
 
-  it("never lies in Docker's own default pools, and overlaps nothing in use", () => {
+  it("never lies in Docker's own default pools, and overlaps nothing in use", async () => {
     const networks = fc.array(
       fc.integer({ min: 0, max: 255 }).map((third) => net(`172.16.${third}.0/24`)),
       { maxLength: 255 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(networks, (used) => {
         const free = freeSubnet(used);
         expect(free && used.some((other) => overlaps(free, other))).toBe(false);

@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import path from "node:path";
 import { parseArgs } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { program as built } from "../support/rig.ts";
 import { seeded } from "../support/seeded.ts";
 import { describeEntry, describeStep, type History, type Step, type World } from "./checker/history.ts";
@@ -83,8 +83,9 @@ async function explore(): Promise<void> {
   for (let { seed } = options; !isLate(); seed++) {
     const pairs = existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : {};
     const random = seeded(Math.imul(seed, 0x9e3779b1));
-    await playHistory(drawWorld(seed, options.topic), (history) => chooseSteps(history, pairs, random, isLate)).finally(
-      () => writeFileSync(file, JSON.stringify(pairs, undefined, 1)),
+    const world = await drawWorld(seed, options.topic);
+    await playHistory(world, (history) => chooseSteps(history, pairs, random, isLate)).finally(() =>
+      writeFileSync(file, JSON.stringify(pairs, undefined, 1)),
     );
   }
 }
@@ -106,7 +107,7 @@ async function replay(recorded: History): Promise<void> {
     ...(recorded.entries[target.index].isRepairing ? [{ repair: true }] : []),
   ];
   let shortest: string | undefined;
-  const holds = fc.asyncProperty(fc.subarray(steps, { minLength: Math.min(1, steps.length) }), async (some) => {
+  const holds = fc.property(fc.subarray(steps, { minLength: Math.min(1, steps.length) }), async (some) => {
     if (some === steps) return false;
     if (isLate() || interrupt.signal.aborted) return true;
     const played = await playHistory(recorded.world, () => some).catch(fail);
@@ -114,7 +115,7 @@ async function replay(recorded: History): Promise<void> {
     shortest = played.file;
     return false;
   });
-  await fc.check(holds, { examples: [[steps]], numRuns: 1 });
+  await fc.assert(holds, { examples: [[steps]], numRuns: 1 }).catch(() => {}); // it always fails: the given steps do
   console.log(`\nThe shortest history that breaks rule ${target.rule}: ${shortest ?? "the given one"}`);
 }
 

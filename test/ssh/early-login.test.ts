@@ -11,7 +11,7 @@ const dial = createConnect({ clock: systemClock });
 
 /** Where the key exchange ends in what a server has sent: after its line, and its packets up to NEWKEYS, which are not encrypted. */
 function endOfExchange(sent) {
-  for (let at = sent.indexOf("\n") + 1; at > 0 && at + 6 <= sent.length; ) {
+  for (let at = sent.indexOf("\n") + 1; at > 0 && at + 6 <= sent.length;) {
     const isLast = sent[at + 5] === 21;
     at += 4 + sent.readUInt32BE(at);
     if (isLast) return at;

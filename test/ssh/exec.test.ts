@@ -1,9 +1,9 @@
 import { createHash, randomBytes } from "node:crypto";
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { Readable } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { createConnect } from "../../src/ssh/connect.ts";
 import type { Connection } from "../../src/ssh/connection.ts";
@@ -11,6 +11,7 @@ import { LATE_OUTPUT_MS, MAX_COLLECTED_BYTES } from "../../src/ssh/exec.ts";
 import { systemClock } from "../../src/util/async/clock.ts";
 import { FakeClock } from "../support/clock.ts";
 import { type Sshd, startSshd, until } from "../support/sshd.ts";
+import { temporaryFolder } from "../support/temporary.ts";
 
 const { signal } = new AbortController();
 const connect = createConnect({ clock: systemClock });
@@ -36,7 +37,7 @@ describe("a command's words", () => {
       fc.constantFrom("", " ", "'", '"', "\\", "$HOME", "`id`", "*", "~", "a=b", "\n", "-n", "!!", "#", "é", "{a,b}"),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(word, { minLength: 1, maxLength: 8 }), async (words) => {
+      fc.property(fc.array(word, { minLength: 1, maxLength: 8 }), async (words) => {
         const { stdout } = await connection.exec(["printf", "%s\\0", ...words], { signal });
         expect(stdout.split("\0").slice(0, -1)).toEqual(words);
       }),
@@ -148,6 +149,11 @@ describe("much data", () => {
     );
     expect((await connection.exec(["sh", "-c", "exit 3"], { signal, stdin: endless })).code).toBe(3);
     endless.destroy();
+  });
+
+  it("leaves no session behind on the machine when commands end without reading their input", async () => {
+    for (let round = 0; round < 12; round++)
+      expect((await connection.exec(["true"], { signal, stdin: Buffer.alloc(TEN_MB) })).code).toBe(0);
   });
 
   it("ends the command when its source fails", async () => {
@@ -269,6 +275,19 @@ describe("a command that does not end", () => {
     const onStdout = (): void => caller.abort(new Error("interrupted"));
     const running = connection.exec(["sh", "-c", "echo started; sleep 600"], { signal: caller.signal, onStdout });
     await expect(running).rejects.toThrow("interrupted");
+  });
+
+  it("gets no more of its input once it is given up", async () => {
+    await using folder = await temporaryFolder();
+    const at = (name: string): string => path.join(folder.path, name);
+    const script = 'echo started; until [ -e "$1/go" ]; do sleep 0.05; done; wc -c >"$1/next"; mv "$1/next" "$1/count"';
+    const caller = new AbortController();
+    const onStdout = (): void => caller.abort(new Error("interrupted"));
+    const options = { signal: caller.signal, onStdout, stdin: Buffer.alloc(TEN_MB) };
+    await expect(connection.exec(["sh", "-c", script, "sh", folder.path], options)).rejects.toThrow("interrupted");
+    await writeFile(at("go"), "");
+    await until(() => existsSync(at("count")));
+    expect(Number(readFileSync(at("count"), "utf8"))).toBeLessThan(TEN_MB);
   });
 
   it("gives its place back", async () => {

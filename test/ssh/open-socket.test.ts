@@ -149,7 +149,7 @@ describe("requests over a forwarded unix socket", () => {
 
   it("can close one half and still read the other", async () => {
     const echo = net.createServer({ allowHalfOpen: true }, async (socket) => {
-      const said = await text(socket);
+      const said = await text(socket.iterator({ destroyOnReturn: false }));
       socket.end(`${said.length} bytes, then the end`);
     });
     const echoPath = path.join(sshd.folder, "echo.sock");

@@ -1,6 +1,6 @@
 import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { setInClusterFile } from "../../src/config/edit/edit.ts";
 import { loadSpec } from "../../src/core/load-spec.ts";
@@ -72,8 +72,8 @@ it.each([
   expect(() => decodeText(Buffer.from(hex, "hex"), "a")).toThrow(message);
 });
 
-it("any text comes back from each encoding", () => {
-  fc.assert(
+it("any text comes back from each encoding", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "grapheme" }), fc.constantFrom(...Object.values(encodings)), (text, encode) => {
       expect(decodeText(encode(text), "a")).toBe(text);
     }),

@@ -2,8 +2,8 @@ import path from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { fetchNode } from "../../release/binary/fetch-node.ts";
 
-/** The oldest Node.js of each major version that the package names, such as `20.19.0`. */
-export const oldestNodes: readonly string[] = manifest.engines.node.match(/\d+\.\d+/g)?.map((one) => `${one}.0`) ?? [];
+/** The oldest Node.js that the package allows. */
+export const oldestNode = `${manifest.engines.node.replace(">=", "")}.0.0`;
 
 /** Fetches a Node.js for this host into a new folder, and resolves with its program. */
 export async function fetchNodeForHere(version: string, folder: string): Promise<string> {

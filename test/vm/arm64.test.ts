@@ -2,9 +2,11 @@ import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { fetchNode } from "../../release/binary/fetch-node.ts";
 import { ociFiles, tarOf } from "../support/layered-image.ts";
 import type { Outside } from "../support/outside.ts";
 import { runShell, startBelt } from "../support/rig.ts";
+import { temporaryFolder } from "../support/temporary.ts";
 import { checkout, openSite, type Site } from "./arm64-site.ts";
 import { execute } from "./execute.ts";
 import { folderOf } from "./suites.ts";
@@ -108,7 +110,11 @@ async function buildImages(): Promise<void> {
 
 beforeAll(async () => {
   await execute("npm", "--prefix", checkout, "run", "build:binary", "--", "linux-arm64");
-  site = await openSite("arm64", ["pc", "laptop"], ["-C", path.dirname(binary), path.basename(binary)]);
+  await using fetched = await temporaryFolder();
+  await fetchNode("linux-arm64", path.join(fetched.path, "node"));
+  const cargo = ["-C", path.dirname(binary), path.basename(binary), "-C", fetched.path, "node/bin/node"];
+  site = await openSite("arm64", ["pc", "laptop"], cargo);
+  await on("pi", "mv /root/node/bin/node /usr/bin/");
   transcript = openTranscript(path.join(folderOf("arm64"), "belt.log"));
   laptop = await site.native("laptop");
   env = { ...site.env, DOCKER_HOST: `unix://${await laptop.pathOf("/run/docker.sock")}` };

@@ -12,7 +12,7 @@ const booting = "systemd-sysv,dbus,apparmor,openssh-server,ca-certificates";
 
 /** A standard installation, with what README's first command asks for, and its busybox. */
 function workstation(suite: Suite): System {
-  const packages = `linux-image-amd64,${booting},nodejs,npm,busybox-static`;
+  const packages = `linux-image-amd64,${booting},nodejs,npm,libatomic1,busybox-static`;
   return { suite, architecture: "amd64", options: ["--variant=important", `--include=${packages}`] };
 }
 
@@ -34,5 +34,5 @@ export const systems = {
   bookworm: workstation("bookworm"),
   trixie: workstation("trixie"),
   cloud: server("amd64", "cloud-init,docker.io,docker-cli"),
-  arm64: server("arm64", "nodejs"),
+  arm64: server("arm64", "libatomic1"),
 };

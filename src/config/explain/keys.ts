@@ -19,8 +19,7 @@ export interface Key {
 
 /** What applies if the file leaves a key out: a value, or a rule in words. */
 export type Default =
-  | { readonly kind: "value"; readonly value: unknown }
-  | { readonly kind: "rule"; readonly text: string };
+  { readonly kind: "value"; readonly value: unknown } | { readonly kind: "rule"; readonly text: string };
 
 /** A map with known keys: the value of a key, each item of its list, or each entry under a name that the user chooses. */
 export interface Section {

@@ -81,7 +81,7 @@ const inQuotes: Readonly<Record<string, RegExp>> = { "'": /'/g, '"': /\\.|\$\(\(
 /** Where the beginning of a script leaves a shell. Source: POSIX XCU 2.2, 2.3 and 2.7.4. */
 function quotingAfter(script: string): Quoting {
   const [open, documents]: [string[], string[]] = [[], []];
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const inner = open.at(-1) ?? "";
     const tokens = inQuotes[inner] ?? inCode;
     tokens.lastIndex = at;

@@ -51,8 +51,7 @@ export interface ValidSpec {
 
 /** A valid cluster file, or all its problems, in the order of the file. */
 export type ParsedSpec =
-  | ({ readonly kind: "spec" } & ValidSpec)
-  | { readonly kind: "problems"; readonly problems: readonly SpecProblem[] };
+  ({ readonly kind: "spec" } & ValidSpec) | { readonly kind: "problems"; readonly problems: readonly SpecProblem[] };
 
 /**
  * Reads a cluster file: YAML, `--set`, variables, the schemas of the format and the providers, and further checks. Rejects only

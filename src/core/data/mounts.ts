@@ -77,7 +77,7 @@ export function guardLabelOf(spec: RawObject, key: string): string | undefined {
 /** Whether a volume or a path on a node is what a mount's source stands for, whatever its templates become. */
 export function isSourceOf({ source }: Pick<SpecMount, "source">, name: string): boolean {
   const parts = source.replace(/(?<=.)\/$/, "").split(/\{\{.*?}}/);
-  return new RegExp(`^${parts.map((part) => part.replace(/[^\w/]/g, "\\$&")).join(".+")}$`).test(name);
+  return new RegExp(`^${parts.map((part) => RegExp.escape(part)).join(".+")}$`).test(name);
 }
 
 function containerOf(spec: RawObject): RawObject {

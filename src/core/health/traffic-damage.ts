@@ -259,8 +259,7 @@ export class TrafficWatch {
 
   #ageMs(doubt: string): number {
     const nowMs = this.#context.deps.clock.elapsed();
-    const sinceMs = this.#sinceMs.get(doubt) ?? nowMs;
-    this.#sinceMs.set(doubt, sinceMs);
+    const sinceMs = this.#sinceMs.getOrInsert(doubt, nowMs);
     return nowMs - sinceMs;
   }
 }

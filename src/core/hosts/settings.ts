@@ -1,4 +1,4 @@
-import { createHmac, createSecretKey, hkdfSync, type KeyObject } from "node:crypto";
+import { createHmac, hkdfSync } from "node:crypto";
 import type { HostSpec } from "../../config/schema/host-settings.ts";
 import type { EngineSpec } from "../../config/types.ts";
 import type { FirewallSpec } from "../../providers/firewall-spec.ts";
@@ -155,13 +155,8 @@ function canonical(value: unknown): string {
   );
 }
 
-/** Node.js takes ten times as long for a hash whose key is plain bytes. */
-const keys = new WeakMap<Uint8Array, KeyObject>();
-
 function mac(key: Uint8Array, part: string, text: string): string {
-  const prepared = keys.get(key) ?? createSecretKey(key);
-  keys.set(key, prepared);
-  return createHmac("sha256", prepared).update(`${part}\0${text}`).digest("hex").slice(0, 16);
+  return createHmac("sha256", key).update(`${part}\0${text}`).digest("hex").slice(0, 16);
 }
 
 function fieldsOf(label: string): ReadonlyMap<string, string> {

@@ -147,16 +147,7 @@ export interface Requirement {
  * the swarm, `engine` any that the engine reads, as found on the machine itself.
  */
 export type SettingsPart =
-  | "version"
-  | "address"
-  | "engine"
-  | "daemon"
-  | "api"
-  | "certificates"
-  | "proxy"
-  | "firewall"
-  | "host"
-  | "registries";
+  "version" | "address" | "engine" | "daemon" | "api" | "certificates" | "proxy" | "firewall" | "host" | "registries";
 
 /** A data disk as its machine sees it. */
 export interface DiskMount {

@@ -36,9 +36,7 @@ const hostsAmong = new WeakMap<ClusterSpec["machines"], ClusterSpec["machines"]>
 
 /** The machines of a file that are existing hosts. Every machine's bootstrap asks, so they are searched once. */
 export function withHosts(machines: ClusterSpec["machines"]): ClusterSpec["machines"] {
-  const found = hostsAmong.get(machines) ?? machines.filter(({ host }) => host);
-  hostsAmong.set(machines, found);
-  return found;
+  return hostsAmong.getOrInsertComputed(machines, () => machines.filter(({ host }) => host));
 }
 
 /** The surroundings of a cluster's hosts. Pure. */

@@ -25,9 +25,7 @@ export function pluginSource(loading: PluginLoading): PluginSource {
   const loaded = new Map<string, Promise<ProviderPlugin>>();
   const load = (plugin: FoundPlugin): Promise<ProviderPlugin> => {
     const key = `${plugin.name} ${plugin.path}`;
-    const known = loaded.get(key) ?? loadPlugin(plugin, loading);
-    loaded.set(key, known);
-    return known;
+    return loaded.getOrInsertComputed(key, () => loadPlugin(plugin, loading));
   };
   return {
     find: async (place) =>
@@ -69,8 +67,6 @@ async function run(plugin: FoundPlugin, content: PluginContent): Promise<Readonl
 function hintFor(cause: unknown): string {
   if (cause instanceof NotAgreed)
     return "Review its code again; everything that it runs must be in its own folder or in a package.";
-  if (hasCode(cause, "ERR_UNKNOWN_FILE_EXTENSION"))
-    return "Run belt on Node.js 22.18 or newer, which reads TypeScript.";
   if (hasCode(cause, "ERR_MODULE_NOT_FOUND")) return "Install its dependencies next to it: npm install";
   return "Report it to its author; --debug shows where it fails.";
 }

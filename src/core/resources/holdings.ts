@@ -18,12 +18,6 @@ export interface Holding extends Pick<ResourceKind, "kind" | "needs" | "stage"> 
   readonly isFormer: boolean;
 }
 
-/** Everything that the cluster has or is to have besides machines. Calls no API. */
-export async function holdingsOf(context: ResourceContext): Promise<readonly Holding[]> {
-  const [common, optional] = await Promise.all([commonHoldings(context), optionalHoldings(context)]);
-  return [...common, ...optional];
-}
-
 /** What every cluster has at its providers. */
 export async function commonHoldings(context: ResourceContext): Promise<readonly Holding[]> {
   const all = providerNames(context.spec).map(async (provider) =>

@@ -26,7 +26,7 @@ export async function whenFree<T>(
   const leftMs = ({ holder }: LockHeld): number => patience(holder) - (clock.elapsed() - fromMs);
   const isRepeated = (error: unknown): error is LockHeld =>
     error instanceof LockHeld && leftMs(error) > 0 && !context.journal.hasIntended;
-  for (let looks = 0; ; ) {
+  for (let looks = 0; ;) {
     try {
       return await attempt(isRepeated);
     } catch (error) {

@@ -4,7 +4,7 @@ import { safeEndpoint } from "../../providers/cloud/endpoint.ts";
 import type { Clock } from "../../util/async/clock.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
-import { agentProxy } from "../../util/net/own-proxy.ts";
+import { ownProxy } from "../../util/net/own-proxy.ts";
 import { guardChange } from "../../util/read-only.ts";
 import { BoundedBytes } from "../../util/text/bounded-bytes.ts";
 import { type BackupPlace, mostBytes } from "./store.ts";
@@ -112,7 +112,7 @@ async function openS3(folder: Folder, env: Env, { silenceMs }: BucketLimits): Pr
     requestHandler: {
       connectionTimeout: silenceMs,
       socketTimeout: silenceMs,
-      httpsAgent: { proxyEnv: agentProxy(env) },
+      httpsAgent: { proxyEnv: ownProxy(env) },
     },
   } as const;
   const s3 = new S3({ ...settings, ...other });

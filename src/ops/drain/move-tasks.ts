@@ -252,7 +252,7 @@ async function moveTasks(
 
   const what = () => `new tasks are not running on other nodes yet: ${serviceNames(moving)}`;
   // Services move at their own pace, so each task that has left resets the deadline.
-  for (let left = await step(); left > 0; ) {
+  for (let left = await step(); left > 0;) {
     const fewer = await poll(context.deps, { ms: deadlineMs, everyMs: 250, what }, signal, async () => {
       const now = await step();
       return now < left ? now : undefined;

@@ -69,7 +69,7 @@ export function planRebalance(work: SwarmWork, only?: ReadonlySet<string>): read
   };
   // The totals come last: spreading the services changes them.
   for (const isForAll of [false, true])
-    for (let isMoving = true; isMoving; ) {
+    for (let isMoving = true; isMoving;) {
       isMoving = false;
       for (const service of services) while (move(service, isForAll)) isMoving = true;
     }

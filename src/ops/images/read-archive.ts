@@ -3,11 +3,11 @@ import path from "node:path";
 import { pipeline, Readable, type Transform } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import zlib from "node:zlib";
-import { Parser } from "tar/parse";
-import type { ReadEntry } from "tar/read-entry";
+import { list, type ReadEntry } from "tar/raw";
 import { z } from "zod";
 import { configSchema, type ImageIdentity } from "../../swarm/image-reference.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import { readTar } from "../../util/fs/read-tar.ts";
 import type { Extent, Spool } from "../../util/fs/spool.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 
@@ -152,39 +152,27 @@ class Archive {
 
   async unpack(): Promise<void> {
     const { chunks, spool, skips } = this.#source;
-    let failure: unknown;
     let count = 0;
-    const take = (entry: ReadEntry): void => {
+    const take = async (entry: ReadEntry): Promise<void> => {
       count += 1;
       if (count > mostFiles || entry.path.length + (entry.linkpath?.length ?? 0) > 2000)
-        failure ??= this.fault(
-          `it has more than ${mostFiles} files or very long file names, so it is not an image archive`,
-        );
+        throw this.fault(`it has more than ${mostFiles} files or very long file names, so it is not an image archive`);
       const name = cleaned(entry.path);
       const from = entry.type === "SymbolicLink" ? path.posix.dirname(name) : ".";
       if (entry.linkpath) this.#files.set(name, { link: cleaned(path.posix.join(from, entry.linkpath)) });
       else if (entry.type !== "Directory") this.#files.set(name, { start: spool.size, size: entry.size });
       if (skips?.(name.replace("blobs/sha256/", "sha256:"))) this.#skipped.add(name);
-      if (this.#skipped.has(name)) entry.resume();
-      else entry.on("data", (chunk) => spool.add(chunk));
+      if (this.#skipped.has(name)) return;
+      for await (const chunk of entry.body) {
+        spool.add(chunk);
+        await spool.flush(1024 ** 2);
+      }
     };
-    // Every entry flows, so the parser has passed a chunk on when `write` returns.
-    const parser = new Parser({ strict: true, brotli: false, onReadEntry: take });
-    parser.on("error", (error: unknown) => {
-      failure ??= this.fault(whyNoTar(messageOf(error), count), error);
-    });
-    let isOver = false;
-    parser.on("eof", () => {
-      isOver = true;
-    });
-    for await (const chunk of inBlocks(chunks)) {
-      this.#signal.throwIfAborted();
-      if (!isOver) parser.write(chunk); // it would keep whatever follows in memory
-      if (failure) throw failure;
-      await spool.flush(1024 ** 2);
-    }
-    if (!isOver) parser.end();
-    if (failure) throw failure;
+    await readTar(
+      untilAborted(chunks, this.#signal),
+      (input) => list({ input, strict: true, onEntry: take }),
+      (cause) => (isBeltError(cause) ? cause : this.fault(whyNoTar(messageOf(cause), count), cause)),
+    );
     await spool.flush();
   }
 
@@ -209,9 +197,7 @@ class Archive {
 
   layer(name: string, diffId: string): Promise<Layer> {
     const key = `${diffId} ${name}`;
-    const layer = this.#layers.get(key) ?? this.#openLayer(name, diffId);
-    this.#layers.set(key, layer);
-    return layer;
+    return this.#layers.getOrInsertComputed(key, () => this.#openLayer(name, diffId));
   }
 
   async #openLayer(name: string, diffId: string): Promise<Layer> {
@@ -224,7 +210,7 @@ class Archive {
     const decoder: (() => Transform) | undefined = isGzip
       ? () => zlib.createGunzip({ chunkSize: 256 * 1024 })
       : magic === "28b52ffd"
-        ? () => this.#zstd(name)
+        ? () => zlib.createZstdDecompress()
         : undefined;
     const stored = () => spool.read(extent);
     const plain = (): AsyncIterable<Buffer> =>
@@ -233,11 +219,6 @@ class Archive {
     const verify = () => (measured ??= this.#measure(name, diffId, plain));
     const plainBytes = async () => (decoder ? await verify() : size);
     return { diffId, isGzip, isSkipped, storedBytes: size, stored, plain, plainBytes, verify };
-  }
-
-  #zstd(name: string): Transform {
-    if (zlib.createZstdDecompress) return zlib.createZstdDecompress();
-    throw this.fault(`the layer ${name} is compressed with zstd, which needs Node.js 22.15 or newer`);
   }
 
   async #measure(name: string, diffId: string, plain: Layer["plain"]): Promise<number> {
@@ -271,20 +252,11 @@ class Archive {
   }
 }
 
-/** The parser copies every chunk that follows a part of a block, which is nearly each one from a socket. */
-async function* inBlocks(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const blockBytes = 512;
-  let rest: Buffer = Buffer.alloc(0);
+async function* untilAborted(chunks: AsyncIterable<Buffer>, signal: AbortSignal): AsyncGenerator<Buffer> {
   for await (const chunk of chunks) {
-    const from = Math.min(chunk.length, blockBytes - rest.length);
-    rest = Buffer.concat([rest, chunk.subarray(0, from)]);
-    if (rest.length < blockBytes) continue;
-    const to = chunk.length - ((chunk.length - from) % blockBytes);
-    yield rest;
-    if (to > from) yield chunk.subarray(from, to);
-    rest = chunk.subarray(to);
+    signal.throwIfAborted();
+    yield chunk;
   }
-  if (rest.length > 0) yield rest;
 }
 
 function cleaned(name: string): string {

@@ -63,9 +63,7 @@ export async function openRelay(
     };
     // Under one name, each node has only the variant for its own processor.
     const kinds = [...Map.groupBy(likely, ({ platform }) => platform?.architecture).values()];
-    const platforms = found.get(image) ?? Promise.all(kinds.map(among)).then((all) => all.flat());
-    found.set(image, platforms);
-    return platforms;
+    return found.getOrInsertComputed(image, () => Promise.all(kinds.map(among)).then((all) => all.flat()));
   };
   return {
     bringTo: async (session) => {

@@ -101,8 +101,7 @@ export class Staging implements AsyncDisposable {
    */
   async export(calls: EngineCalls, image: StoredImage, presentLayers: number, query = ""): Promise<ArchivedImage> {
     const key = `${calls.name} ${image.id}${query}`;
-    const own = this.#exports.get(key) ?? { needed: new Set() };
-    this.#exports.set(key, own);
+    const own = this.#exports.getOrInsertComputed(key, () => ({ needed: new Set() }));
     for (const diffId of image.diffIds.slice(presentLayers)) own.needed.add(diffId);
     own.first ??= this.#export(
       calls,

@@ -225,7 +225,7 @@ const entryType = 2;
  */
 export function lastPosition(file: Buffer): RaftPosition | undefined {
   let last: RaftPosition | undefined;
-  for (let at = 0; at + 8 <= file.length; ) {
+  for (let at = 0; at + 8 <= file.length;) {
     const length = file.readUIntLE(at, 6);
     const padding = file.readUInt8(at + 7) & 0x07;
     if (length === 0 || at + 8 + length > file.length) break;

@@ -69,7 +69,7 @@ export function inRounds<T extends { readonly spec: RawObject }>(
     return claims.length > 0 && others.some((other) => refusedPort(claims, other));
   };
   const rounds: (readonly T[])[] = [];
-  for (let left = writes; ; ) {
+  for (let left = writes; ;) {
     const among = left;
     const ready = among.filter((one) => !waits(one, among));
     if (ready.length === 0) return { rounds, circle: among };

@@ -157,7 +157,11 @@ function archivePath(task: NamedTask, file: string): string {
 }
 
 /** Passes chunks on, and keeps the deadline from passing while they come. */
-async function* moving(chunks: AsyncIterable<Buffer>, idle: IdleDeadline, task: NamedTask): AsyncGenerator<Buffer> {
+async function* moving(
+  chunks: AsyncIterable<Uint8Array>,
+  idle: IdleDeadline,
+  task: NamedTask,
+): AsyncGenerator<Uint8Array> {
   try {
     for await (const chunk of chunks) {
       idle.restart();

@@ -43,9 +43,7 @@ export function explainerAmong(
   return (task, setting) => {
     if (!fitsNowhere(task.error)) return explainTask(task, { ...setting, nodes: byId.get(task.nodeId) ?? [] });
     const key = `${task.serviceId} ${task.error}`;
-    const reason = known.get(key) ?? explainTask(task, { ...setting, nodes });
-    known.set(key, reason);
-    return reason;
+    return known.getOrInsertComputed(key, () => explainTask(task, { ...setting, nodes }));
   };
 }
 

@@ -123,7 +123,7 @@ async function watchTasks(
     const found = (await Promise.all(each)).filter((tasks) => tasks !== undefined);
     return found.length === 0 ? undefined : found.flat().filter(hasLog);
   };
-  for (let hasFailed = false; ; ) {
+  for (let hasFailed = false; ;) {
     await clock.sleep(pollMs, signal);
     try {
       const tasks = await follower.read(openMs, signal, list);
@@ -169,8 +169,10 @@ class LogReader {
   read(tasks: readonly NamedTask[], isFirst: boolean): void {
     const { clock } = this.#context.deps;
     for (const task of tasks) {
-      const cursor = this.#cursors.get(task.id) ?? { tail: isFirst ? this.#options.tail : undefined, dueMs: 0 };
-      this.#cursors.set(task.id, cursor);
+      const cursor = this.#cursors.getOrInsertComputed(task.id, () => ({
+        tail: isFirst ? this.#options.tail : undefined,
+        dueMs: 0,
+      }));
       if (cursor.dueMs > clock.elapsed()) continue;
       cursor.dueMs = Number.POSITIVE_INFINITY;
       const source = this.merge.add(isFirst);

@@ -30,8 +30,7 @@ export class StreamPool implements AsyncDisposable {
 
   /** The calls with which to open one stream, which counts until the result is disposed. @throws BeltError `ssh.*` */
   async take(machine: Machine): Promise<{ readonly calls: EngineCalls } & Disposable> {
-    const carriers = this.#carriers.get(machine.id) ?? new Set();
-    this.#carriers.set(machine.id, carriers);
+    const carriers = this.#carriers.getOrInsertComputed(machine.id, () => new Set());
     const most = machine.user === "root" ? mostStreams.root : mostStreams.other;
     const carrier = [...carriers].find(({ streams }) => streams < most) ?? this.#add(machine, carriers);
     carrier.streams += 1;

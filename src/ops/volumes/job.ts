@@ -163,6 +163,7 @@ export async function withBridge<T>(
     .finally(() => readable.end());
   try {
     await ready.promise;
+    // @ts-expect-error: the types of Node.js allow only a pair of web streams here
     const stream = Duplex.from({ readable, writable }).on("error", () => {}); // either end reports its own failure
     serve(stream, signal).catch((error: unknown) => over.abort(error));
     return await work(`sh ${folder}/connect`, signal);

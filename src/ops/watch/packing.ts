@@ -36,9 +36,7 @@ export function stayingFinder(
   const known = new Map<string, readonly NodeLoad[]>();
   const withRoom = (service: SwarmService): readonly NodeLoad[] => {
     const key = demandKey(service);
-    const found = known.get(key) ?? loads.filter((load) => accepts(load, service));
-    known.set(key, found);
-    return found;
+    return known.getOrInsertComputed(key, () => loads.filter((load) => accepts(load, service)));
   };
   return (nodeId, tasks) => {
     const tried = new Map<NodeLoad, NodeLoad>();

@@ -303,7 +303,7 @@ export class Watcher implements AsyncDisposable {
       return void this.#reporter.state("waits", [
         "no cluster file with a watch section has been applied yet; to apply yours: belt up",
       ]);
-    // Also reopen periodically: Node.js 20 holds some memory for each call until its connection closes.
+    // Also reopen periodically, so that nothing that a connection holds can pile up for months.
     const revision = this.#revision;
     if (!revision || record.revision.digest !== this.#digest || beganMs - this.#openedMs >= everyMs.reopen) {
       const opened = await this.#open(manager, record.revision.digest, signal);

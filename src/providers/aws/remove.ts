@@ -38,7 +38,7 @@ export function openRemove(cloud: Cloud): Provider["remove"] {
  */
 async function terminateAll(cloud: Cloud, machines: readonly Machine[], signal: AbortSignal): Promise<RemovalErrors> {
   let rest = machines;
-  for (const until = cloud.clock.elapsed() + unseenMs; rest.length > 0; ) {
+  for (const until = cloud.clock.elapsed() + unseenMs; rest.length > 0;) {
     try {
       await terminateInstances(cloud.client, idsOf(rest), signal);
       return new Map();

@@ -111,8 +111,7 @@ export function cloudDisks(waiter: Waiter, api: DiskApi): DiskDriver {
       return (made && diskOf(made)) as Disk; // only a disk with this owner's labels reaches the goal
     },
     attach: async (disk, machine, signal) => {
-      const turn = turns.get(machine.id) ?? new Mutex();
-      turns.set(machine.id, turn);
+      const turn = turns.getOrInsertComputed(machine.id, () => new Mutex());
       const goal: Goal<CloudDisk> = {
         doing: `attach ${titleOf(disk)}`,
         isReached: ({ attachedTo }) => attachedTo === machine.id,

@@ -44,8 +44,6 @@ export class KnownItems<T> {
   }
 
   #of(scope: string): Map<string, Entry<T>> {
-    const known = this.#entries.get(scope) ?? new Map<string, Entry<T>>();
-    this.#entries.set(scope, known);
-    return known;
+    return this.#entries.getOrInsertComputed(scope, () => new Map<string, Entry<T>>());
   }
 }

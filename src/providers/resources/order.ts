@@ -19,9 +19,7 @@ export async function inOrder<Kind extends Ordered, T>(
   refuseCircles(kinds, earlier, []);
   const started = new Map<Kind, Promise<T>>();
   const start = (kind: Kind): Promise<T> => {
-    const done = started.get(kind) ?? Promise.all(earlier(kind).map(start)).then(() => work(kind));
-    started.set(kind, done);
-    return done;
+    return started.getOrInsertComputed(kind, () => Promise.all(earlier(kind).map(start)).then(() => work(kind)));
   };
   const all = kinds.map(start);
   await Promise.allSettled(all);

@@ -24,8 +24,7 @@ export class Forwards {
 
   /** Opens a stream to the engine at this path; undefined if none answers this way. */
   async open(path: string, signal: AbortSignal): Promise<Duplex | undefined> {
-    const way = this.#ways.get(path) ?? this.#forward(path, signal);
-    this.#ways.set(path, way);
+    const way = this.#ways.getOrInsertComputed(path, () => this.#forward(path, signal));
     const here = await way;
     return here === undefined ? undefined : connect(here);
   }

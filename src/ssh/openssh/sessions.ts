@@ -32,7 +32,7 @@ export class Sessions {
    * @throws BeltError `ssh.closed` if sshd keeps refusing although no other session is open.
    */
   async run<T>(signal: AbortSignal, start: (release: () => void) => Promise<T | undefined>): Promise<T> {
-    for (let refusals = 0; ; ) {
+    for (let refusals = 0; ;) {
       const leave = await this.#enter(signal);
       const started = await start(leave).catch((error: unknown) => {
         leave();

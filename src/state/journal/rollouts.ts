@@ -41,8 +41,7 @@ export function culprit({ machine, spare }: Pick<FailedTurn, "machine" | "spare"
 
 /** Why a rollout stopped, if it says so: on request, or after a machine failed. */
 export type RolloutStop =
-  | { readonly kind: "paused"; readonly at: string; readonly by: string }
-  | ({ readonly kind: "failed" } & FailedTurn);
+  { readonly kind: "paused"; readonly at: string; readonly by: string } | ({ readonly kind: "failed" } & FailedTurn);
 
 /** `interrupted` by Ctrl-C, a kill or a crash. */
 export type RolloutState = "under way" | "paused" | "failed" | "interrupted" | "done";

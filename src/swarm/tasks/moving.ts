@@ -123,9 +123,7 @@ function byPlacement(search: Places): Places {
   const known = new Map<string, readonly PlacementNode[]>();
   return (placement) => {
     const key = JSON.stringify([placement.constraints, placement.platforms]);
-    const nodes = known.get(key) ?? search(placement);
-    known.set(key, nodes);
-    return nodes;
+    return known.getOrInsertComputed(key, () => search(placement));
   };
 }
 

@@ -8,7 +8,6 @@ export function tasksOnNode<Task extends { readonly nodeId: NodeId }>(
   tasks: readonly Task[],
   id: string,
 ): readonly Task[] {
-  const index = indexes.get(tasks) ?? Map.groupBy(tasks, ({ nodeId }) => nodeId);
-  indexes.set(tasks, index);
+  const index = indexes.getOrInsertComputed(tasks, () => Map.groupBy(tasks, ({ nodeId }) => nodeId));
   return (index.get(id) ?? []) as readonly Task[];
 }

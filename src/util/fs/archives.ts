@@ -1,9 +1,10 @@
 import { lstat, mkdtemp, readdir, realpath, rename, rm, stat } from "node:fs/promises";
 import path from "node:path";
-import { Pack, type ReadEntry, UnpackSync } from "tar";
+import { type CreateOptions, create, extract as extractTar, type ReadEntry } from "tar/raw";
 import { BeltError, hasErrno, messageOf } from "../errors.ts";
 import { guardWrite } from "../read-only.ts";
 import { diskFault, onDisk } from "./disk-faults.ts";
+import { readTar } from "./read-tar.ts";
 
 /** What a path on this host is, after links; `undefined` if there is nothing. */
 export async function kindOf(file: string): Promise<"file" | "folder" | "other" | undefined> {
@@ -11,17 +12,19 @@ export async function kindOf(file: string): Promise<"file" | "folder" | "other" 
   return found && (found.isDirectory() ? "folder" : found.isFile() ? "file" : "other");
 }
 
-/** A tar archive of a file or folder, which is called `root` in it. Links in a folder stay links, and owners are left out. */
-export async function* packArchive(source: string, root: string): AsyncGenerator<Buffer> {
+/** A tar archive of a file or folder, which is called `root` in it. Links stay links; owners, sockets, pipes and devices are left out. */
+export async function* packArchive(source: string, root: string): AsyncGenerator<Uint8Array> {
   try {
     const real = await realpath(source);
     const isFolder = (await kindOf(real)) === "folder";
-    // One file at a time: when tar looks ahead, it can lose a hard link, or stall.
-    const common = { jobs: 1, portable: true, strict: true, maxReadSize: 1024 ** 2 };
-    const pack = isFolder
-      ? new Pack({ ...common, cwd: real, prefix: root })
-      : new Pack({ ...common, cwd: path.dirname(real), onWriteEntry: (entry) => Object.assign(entry, { path: root }) });
-    yield* pack.end(isFolder ? "." : path.basename(real));
+    const filter: CreateOptions["filter"] = (_, found) =>
+      "isFile" in found && (found.isFile() || found.isDirectory() || found.isSymbolicLink());
+    const common = { filter, portable: true, strict: true, maxReadSize: 1024 ** 2 };
+    const naming: Pick<CreateOptions, "cwd" | "prefix" | "onWriteEntry"> = isFolder
+      ? { cwd: real, prefix: root }
+      : { cwd: path.dirname(real), onWriteEntry: (entry) => Object.assign(entry, { path: root }) };
+    // Without the dot, a name that begins with @ would mean the entries of that archive.
+    yield* create({ ...common, ...naming }, [isFolder ? "." : `./${path.basename(real)}`]);
   } catch (error) {
     const file = error instanceof Error && "path" in error ? String(error.path) : source;
     const fault = diskFault("read", file, error);
@@ -38,7 +41,7 @@ export async function* packArchive(source: string, root: string): AsyncGenerator
  * @throws BeltError `engine.unfit` for an archive that is damaged or has anything outside of `root`; `disk.*`.
  */
 export async function unpackArchive(
-  chunks: AsyncIterable<Buffer>,
+  chunks: AsyncIterable<Uint8Array>,
   { root, target: named }: { readonly root: string; readonly target: string },
 ): Promise<readonly string[]> {
   // In the target if that is a folder: its parent may be read-only, or on another disk.
@@ -63,16 +66,13 @@ export async function unpackArchive(
   }
 }
 
-async function extract(chunks: AsyncIterable<Buffer>, root: string, folder: string): Promise<readonly string[]> {
+async function extract(chunks: AsyncIterable<Uint8Array>, root: string, folder: string): Promise<readonly string[]> {
   const skipped: string[] = [];
-  const faults: unknown[] = [];
+  const files = new Set<string>();
   const filter = (name: string, entry: ReadEntry): boolean => {
     const isHardLink = entry.type === "Link";
-    if (!isBelow(root, name) || (isHardLink && !isBelow(root, entry.linkpath ?? ""))) {
-      faults.push(new Error(`${name} is outside of ${root}`));
-      return false;
-    }
-    entry.mode = (entry.mode ?? 0o644) & 0o777;
+    if (!isBelow(root, name) || (isHardLink && !isBelow(root, entry.linkpath ?? "")))
+      throw new Error(`${name} is outside of ${root}`);
     const isPlain = ["File", "OldFile", "Directory"].includes(entry.type);
     // A hard link to a symbolic one is a second symbolic link, in another place.
     const isKept = isHardLink
@@ -83,31 +83,16 @@ async function extract(chunks: AsyncIterable<Buffer>, root: string, folder: stri
     if (!isKept) skipped.push(name);
     return isKept;
   };
-  const files = new Set<string>();
-  const unpack = new UnpackSync({
-    cwd: folder,
-    strict: true,
-    preserveOwner: false,
-    filter: (name, entry) => "type" in entry && filter(name, entry),
-  });
-  unpack.on("error", (error) => faults.push(error));
-  for await (const chunk of chunks) {
-    unpack.write(chunk);
-    if (faults.length > 0) break;
-  }
-  if (faults.length === 0) unpack.end();
-  if (faults.length === 0 && !(await lstat(path.join(folder, root)).catch(unlessMissing)))
-    faults.push(new Error(`it has no file or folder ${root}`));
-  const [cause] = faults;
-  if (cause === undefined) return skipped;
-  if (hasErrno(cause, "ENOSPC", "EDQUOT", "EIO", "ENAMETOOLONG")) throw cause;
-  throw new BeltError(
-    "engine.unfit",
-    `belt refused to unpack the received archive, so nothing was copied: ${messageOf(cause)}`,
-    {
-      cause,
-    },
-  );
+  const options = { cwd: folder, strict: true, preserveOwner: false, filter };
+  await readTar(chunks, (input) => extractTar({ ...options, input }), refusal);
+  if (await lstat(path.join(folder, root)).catch(unlessMissing)) return skipped;
+  throw refusal(new Error(`it has no file or folder ${root}`));
+}
+
+function refusal(cause: unknown): unknown {
+  if (hasErrno(cause, "ENOSPC", "EDQUOT", "EIO", "ENAMETOOLONG")) return cause;
+  const what = `belt refused to unpack the received archive, so nothing was copied: ${messageOf(cause)}`;
+  return new BeltError("engine.unfit", what, { cause });
 }
 
 function partsOf(name: string): readonly string[] {

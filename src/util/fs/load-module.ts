@@ -2,7 +2,6 @@ import { readFileSync } from "node:fs";
 import { registerHooks } from "node:module";
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { BeltError } from "../errors.ts";
 import { sha256Of } from "./file-contents.ts";
 
 /**
@@ -28,18 +27,9 @@ export class NotAgreed extends Error {}
  * Runs a module like `loadModule`, but accepts only agreed files from its folder, byte for byte, now and for all later imports.
  * Packages that it imports by name are not restricted.
  *
- * @throws NotAgreed for a file that has changed since, or one imported by path that is not in `agreed`; BeltError `usage.plugin`
- *   before Node.js 22.15, which cannot compare what it runs.
+ * @throws NotAgreed for a file that has changed since, or one imported by path that is not in `agreed`.
  */
 export async function loadAgreed(file: string, agreed: AgreedModules): Promise<Readonly<Record<string, unknown>>> {
-  if (typeof registerHooks !== "function")
-    throw new BeltError(
-      "usage.plugin",
-      `Node.js ${process.versions.node} is too old to verify the code of the plug-in ${file} while loading it`,
-      {
-        hint: "Run belt on Node.js 22.15 or newer.",
-      },
-    );
   if (reached.size === 0) registerHooks(hooks);
   reached.set(file, agreed);
   return await loadModule(file);

@@ -18,7 +18,7 @@ const chunkBytes = 256 * 1024;
 export class Spool implements AsyncDisposable {
   readonly #file: FileHandle;
   readonly #name: string;
-  #pending: Buffer[] = [];
+  #pending: Uint8Array[] = [];
   #writtenBytes = 0;
   /** How many bytes were added. */
   size = 0;
@@ -37,7 +37,7 @@ export class Spool implements AsyncDisposable {
   }
 
   /** Adds bytes, which stay in memory until {@link flush}. */
-  add(chunk: Buffer): void {
+  add(chunk: Uint8Array): void {
     this.#pending.push(chunk);
     this.size += chunk.length;
   }
@@ -56,7 +56,7 @@ export class Spool implements AsyncDisposable {
   }
 
   async *read({ start, size }: Extent): AsyncGenerator<Buffer> {
-    for (let done = 0; done < size; ) {
+    for (let done = 0; done < size;) {
       const chunk = Buffer.allocUnsafe(Math.min(chunkBytes, size - done));
       const at = start + done;
       const { bytesRead } = await onDisk("read", this.#name, () => this.#file.read(chunk, 0, chunk.length, at));

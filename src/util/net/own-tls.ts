@@ -3,7 +3,7 @@ import type { IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
 import { buffer } from "node:stream/consumers";
 import type { SecureContextOptions } from "node:tls";
-import { agentProxy } from "./own-proxy.ts";
+import { ownProxy } from "./own-proxy.ts";
 
 /** The TLS settings of one service, as PEM text. `ca` replaces the usual authorities. */
 export interface OwnTls extends Pick<SecureContextOptions, "ca" | "cert" | "key"> {
@@ -20,7 +20,7 @@ export function fetchWithTls(
   tls: OwnTls,
   env: Readonly<Record<string, string | undefined>>,
 ): (url: string, init: RequestInit) => Promise<Response> {
-  const agent = new Agent({ ...tls, keepAlive: true, timeout: 4000, proxyEnv: agentProxy(env) });
+  const agent = new Agent({ ...tls, keepAlive: true, timeout: 4000, proxyEnv: ownProxy(env) });
   return async (url, init) => {
     if (!url.startsWith("https:")) return await fetch(url, init);
     const { method = "GET", body, signal } = init;

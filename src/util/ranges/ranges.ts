@@ -128,8 +128,7 @@ function foldColumn(rows: readonly Row[], column: number): readonly Row[] {
   for (const row of rows) {
     const number = row[column];
     const key = JSON.stringify(number === undefined ? row : row.with(column, ""));
-    const group = groups.get(key) ?? { row, numbers: [] };
-    groups.set(key, group);
+    const group = groups.getOrInsertComputed(key, () => ({ row, numbers: [] }));
     if (number !== undefined) group.numbers.push(number);
   }
   return [...groups.values()].map(({ row, numbers }) =>

@@ -1,10 +1,3 @@
-declare global {
-  interface JSON {
-    /** A value that `JSON.stringify` writes as this text. Node 24 has it, TypeScript does not know it yet. */
-    rawJSON(text: string): unknown;
-  }
-}
-
 /** The value of a JSON text; `undefined` if it is none. */
 export function parseJson(text: string | undefined): unknown {
   try {

@@ -1,4 +1,4 @@
-import { Header } from "tar/header";
+import { Header } from "tar/raw";
 
 /** The size of a tar's blocks, in bytes. */
 export const blockBytes = 512;

@@ -1,5 +1,6 @@
 import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
+import { screenOf } from "../../../release/docs/terminal.ts";
 import { painter } from "../../../src/cli/render/paint.ts";
 import { terminalRows } from "../../../src/cli/render/progress/progress.ts";
 import { FakeClock } from "../../support/clock.ts";
@@ -16,11 +17,14 @@ function screen(): { readonly stream: NodeJS.WriteStream; readonly text: () => s
   return { stream: Object.setPrototypeOf(Object.assign(stream, shape), PassThrough.prototype), text: () => text };
 }
 
-/** What stays on the screen, without the sequences that move the cursor. */
+/** What stays on the screen. */
 function lastFrame(text: string): readonly string[] {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are the sequences of a terminal
-  const plain = text.replace(/\u001b\[[0-9;?]*[A-Za-z]/g, "");
-  return plain.split("\n").map((line) => line.trimEnd());
+  return screenOf(text.replaceAll("\n", "\r\n"), 80).map((spans) =>
+    spans
+      .map((span) => span.text)
+      .join("")
+      .trimEnd(),
+  );
 }
 
 test("the last frame stays with one row for each phase begun, and notes come after it", async () => {
@@ -50,7 +54,7 @@ test("the last frame stays with one row for each phase begun, and notes come aft
   const frame = lastFrame(drawn.text());
   expect(frame.filter((line) => line.includes("create"))).not.toEqual([]);
   expect(frame.filter((line) => line.includes("join"))).toEqual([]);
-  expect(frame.at(-2)).toBe("note: mg0: the kernel has no ip_vs");
+  expect(frame.at(-1)).toBe("note: mg0: the kernel has no ip_vs");
   expect(frame.some((line) => line.includes("1 of 2 machines ready"))).toBe(true);
 });
 
@@ -63,7 +67,7 @@ test("an interrupted phase gets no tick", async () => {
   renderer.emit({ event: "phase-started", at: 0, machine: "mg0", phase: "reach" });
   await renderer.close({ kind: "threw", error: new Error("interrupted") });
   const frame = lastFrame(drawn.text()).filter((line) => /^\S (create|reach)/.test(line));
-  expect(frame.slice(-2)).toEqual(["✔ create        1/1", "■ reach         0/1, 1 stopped"]);
+  expect(frame).toEqual(["✔ create        1/1", "■ reach         0/1, 1 stopped"]);
 });
 
 test("the cluster gets no tick if a machine has failed", async () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   addMachines,
@@ -225,7 +225,7 @@ groups:
       maxLength: 6,
     });
     await fc.assert(
-      fc.asyncProperty(steps, async (all) => {
+      fc.property(steps, async (all) => {
         let text = file;
         const model = new Map([
           ["managers", new Set(["mg0", "mg1", "mg2"])],

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { setGroupMachines } from "../../../src/config/edit/machines.ts";
 import { providers } from "../../../src/providers/registry.ts";
@@ -631,7 +631,7 @@ test("any text gives a spec or problems, never an exception", async () => {
     "\t",
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(piece, { maxLength: 25 }), async (pieces) => {
+    fc.property(fc.array(piece, { maxLength: 25 }), async (pieces) => {
       const parsed = await read(pieces.join(""));
       if (parsed.kind === "problems") expect(parsed.problems.length).toBeGreaterThan(0);
       else expect(parsed.spec.name).toBe("a");

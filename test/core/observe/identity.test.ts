@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   copiesAmong,
@@ -121,9 +121,9 @@ describe("the node of a machine", () => {
   });
   const anyWord = fc.constantFrom<OwnWord | undefined>(is("n1"), is("n2"), is("n3"), none, silent, undefined);
 
-  it("is never two machines', never against an engine's word, and never by a name that is linked elsewhere", () => {
+  it("is never two machines', never against an engine's word, and never by a name that is linked elsewhere", async () => {
     const machines = names.map((name) => machine(name));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.uniqueArray(anyNode, { selector: ({ id }) => id }),
         fc.array(anyWord, { minLength: 3, maxLength: 3 }),

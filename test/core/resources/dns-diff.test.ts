@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { diffZone, type ZoneWish } from "../../../src/core/resources/dns/diff.ts";
 import { markName } from "../../../src/core/resources/dns/marks.ts";
@@ -202,7 +202,7 @@ describe("whatever the zone and the wishes", () => {
     );
   const removal = wish({}, { names: undefined });
 
-  test("a stranger's record is never changed, and removal leaves nothing else, wherever runs were killed", () => {
+  test("a stranger's record is never changed, and removal leaves nothing else, wherever runs were killed", async () => {
     const runs = fc.array(fc.tuple(wishes, fc.boolean(), fc.nat(15)), { maxLength: 5 });
     const property = fc.property(strangers, runs, (theirs, all) => {
       let zone: readonly RecordSet[] = theirs;
@@ -212,10 +212,10 @@ describe("whatever the zone and the wishes", () => {
       }
       expect(converged(zone, removal)).toEqual(theirs);
     });
-    fc.assert(property, { seed, numRuns: 300 });
+    await fc.assert(property, { seed, numRuns: 300 });
   });
 
-  test("a kill between any two changes is finished by the next run, after which nothing differs", () => {
+  test("a kill between any two changes is finished by the next run, after which nothing differs", async () => {
     const property = fc.property(strangers, wishes, wishes, (theirs, first, second) => {
       const zone = converged(theirs, first);
       const writes = writesOf(zone, second);
@@ -225,6 +225,6 @@ describe("whatever the zone and the wishes", () => {
       for (const kill of writes.keys())
         expect(lines(converged(apply(zone, writes.slice(0, kill)), second))).toEqual(lines(whole));
     });
-    fc.assert(property, { seed, numRuns: 300 });
+    await fc.assert(property, { seed, numRuns: 300 });
   });
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type Agreement, approvalOf } from "../../../src/api/approvals.ts";
 import type { Disturbance, Disturbances, Plan } from "../../../src/core/plan/planned.ts";
@@ -122,8 +122,8 @@ describe("an agreement", () => {
   });
   const now: fc.Arbitrary<Disturbances> = fc.record({ actions: fc.array(disturbance), guard });
 
-  it("lets pass exactly what is not more than it has, by action and id", () => {
-    fc.assert(
+  it("lets pass exactly what is not more than it has, by action and id", async () => {
+    await fc.assert(
       fc.property(agreement, now, (agreed, world) => {
         const covers = world.actions.every((one) =>
           agreed.actions.some(({ action: did, id }) => did === one.action && id === one.id),

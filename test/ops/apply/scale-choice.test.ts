@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { MachineView } from "../../../src/core/observe/observed.ts";
 import { type Candidate, chooseLeaving, nextNames } from "../../../src/ops/apply/scale-plan.ts";
@@ -104,11 +104,11 @@ describe("who goes when a group shrinks", () => {
     expect(chooseLeaving([candidate("node9"), candidate("node10")], 1)).toMatchObject([{ name: "node10" }]);
   });
 
-  it("is the same whatever order the world was listed in", () => {
+  it("is the same whatever order the world was listed in", async () => {
     const machines = fc.uniqueArray(fc.tuple(fc.integer({ min: 1, max: 99 }), fc.integer({ min: 0, max: 3 })), {
       selector: ([number]) => number,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(machines, fc.integer({ min: 0, max: 20 }), (list, count) => {
         const all = list.map(([number, tasks]) => candidate(`node${number}`, tasks));
         expect(chooseLeaving([...all].reverse(), count)).toEqual(chooseLeaving(all, count));

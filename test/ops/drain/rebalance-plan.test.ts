@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { planRebalance } from "../../../src/ops/drain/rebalance-plan.ts";
 import type { SwarmNode, SwarmService, SwarmTask } from "../../../src/swarm/engine.ts";
@@ -72,7 +72,7 @@ describe("a plan to rebalance", () => {
     expect(planRebalance({ ...work, tasks })).toEqual([]);
   });
 
-  it("makes any cluster more even in a bounded number of moves, breaks no rule, and leaves nothing to do", () => {
+  it("makes any cluster more even in a bounded number of moves, breaks no rule, and leaves nothing to do", async () => {
     const count = fc.integer({ min: 0, max: 4 });
     const service = fc.record({
       counts: fc.array(count, { minLength: 5, maxLength: 5 }),
@@ -81,7 +81,7 @@ describe("a plan to rebalance", () => {
       constraints: fc.constantFrom([], [], ["node.hostname!=node1"], ["node.labels.zone==a"]),
       reserves: fc.constantFrom({ nanoCpus: 0, memoryBytes: 0 }, { nanoCpus: 0, memoryBytes: 1 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(service, { minLength: 1, maxLength: 4 }), (services) => {
         const nodes = named(5, ["a", "a", "b", "b", "b"]);
         const placed = services.map(({ counts, ...rest }, index) => [aService(`s${index}`, rest), counts] as const);

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, describe, expect, it, vi } from "vitest";
 import { Staging } from "../../../src/ops/images/transfer.ts";
 import { pack } from "../../../src/ops/images/write-archive.ts";
@@ -95,7 +95,7 @@ describe("reading", () => {
   it("gives the same layers or a clear error, wherever a tar is cut or changed", async () => {
     const small = { ...image, layers: [Buffer.from("layer")] };
     const tars = [tarOf(savedFiles(small), "-b1"), gzipSync(tarOf(ociFiles([small], gzipSync), "-b1"))];
-    const harms = fc.asyncProperty(fc.constantFrom(...tars), fc.nat(), fc.boolean(), async (tar, anywhere, isCut) => {
+    const harms = fc.property(fc.constantFrom(...tars), fc.nat(), fc.boolean(), async (tar, anywhere, isCut) => {
       const at = anywhere % tar.length;
       const harmed = isCut ? tar.subarray(0, at) : Buffer.from(tar.map((byte, index) => (index === at ? ~byte : byte)));
       const found = await read(harmed).catch((error) => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { firstCandidates, successorsOf } from "../../../src/ops/tasks/forward/choose.ts";
 import { FrameReader, frameHeader, kinds, windowBytes } from "../../../src/ops/tasks/forward/frames.ts";
@@ -47,13 +47,13 @@ describe("the frames of a relay", () => {
       frame.kind === kinds.data ? [...frame.payload].map((byte) => ({ id: frame.id, byte })) : [frame],
     );
 
-  it("arrive complete and in order, wherever the stream is split", () => {
+  it("arrive complete and in order, wherever the stream is split", async () => {
     const frame = fc.record({
       kind: fc.constantFrom(...Object.values(kinds)),
       id: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
       payload: fc.uint8Array({ maxLength: 40 }).map((bytes) => Buffer.from(bytes)),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(frame), fc.integer({ min: 1, max: 100 }), (frames, size) => {
         const bytes = Buffer.concat(
           frames.flatMap(({ kind, id, payload }) => [frameHeader(kind, id, payload.length), payload]),

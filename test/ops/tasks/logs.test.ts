@@ -1,5 +1,5 @@
 import { setImmediate as turn } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { justAfter, LogParser } from "../../../src/ops/tasks/log-lines.ts";
 import { Merge } from "../../../src/ops/tasks/merge.ts";
@@ -14,7 +14,7 @@ describe("a merge", () => {
 
   it("gives all items in order, however the sources cut and delay them", async () => {
     const source = fc.record({ numbers: fc.array(fc.nat(99)), size: fc.integer({ min: 1, max: 4 }), turns: fc.nat(2) });
-    const property = fc.asyncProperty(fc.array(source, { maxLength: 5 }), async (sources) => {
+    const property = fc.property(fc.array(source, { maxLength: 5 }), async (sources) => {
       const merge = new Merge();
       const feeding = sources.map(async ({ numbers, size, turns }) => {
         const input = merge.add(true);

@@ -9,7 +9,7 @@ import {
   SymbolFlags,
   type Type,
   TypeFlags,
-} from "typescript/unstable/sync";
+} from "typescript/sync";
 
 /**
  * A type as JSON. A string is a primitive (`number`), a literal (`'done'`, `1`, `true`) or a reference (`#Plan`). A list is a union
@@ -39,7 +39,7 @@ export function entryPoints(checkout: string): Readonly<Record<string, string>> 
 /** Opens a TypeScript project. The compiler checks only what it is asked about. */
 export function openProject(tsconfig: string): Disposable & { readonly project: Project } {
   const api = new API({ cwd: path.dirname(tsconfig) });
-  const project = api.updateSnapshot({ openProjects: [tsconfig] }).getProject(tsconfig);
+  const project = api.createSnapshot({ openProjects: [tsconfig] }).getConfiguredProject(tsconfig);
   if (!project) throw new Error(`${tsconfig} is not a project`);
   return { project, [Symbol.dispose]: () => api.close() };
 }

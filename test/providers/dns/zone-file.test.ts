@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { quoteText, relativeName, unquoteText } from "../../../src/providers/dns/zone-file.ts";
 import { seed } from "../../support/seeded.ts";
 
-test("any text survives quoting, also where a cut falls inside a character", () => {
+test("any text survives quoting, also where a cut falls inside a character", async () => {
   const texts = fc.string({ unit: "binary", maxLength: 300, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(texts, (text) => unquoteText(quoteText(text)) === text),
     { seed },
   );

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { World } from "../checker/history.ts";
 
 const optional = ["drained managers", "autolock", "dns", "watcher", "team", "aged", "mixed engines", "distance"];
@@ -21,9 +21,9 @@ const worlds = fc
 
 const onlyOn = { "mixed engines": "local", distance: "hosts" };
 
-export function drawWorld(seed: number, topic?: string): World {
+export async function drawWorld(seed: number, topic?: string): Promise<World> {
   const fitting = worlds.filter((one) => !topic || one.topics.includes(topic));
-  const [world] = fc.sample(fitting, { seed, numRuns: 1, unbiased: true });
+  const [world] = await fc.sample(fc.noBias(fitting), { seed, numRuns: 1 });
   const features = world.features.filter((feature) => (onlyOn[feature] ?? world.machines) === world.machines);
   return {
     seed,

@@ -13,8 +13,7 @@ export function isSkipWithoutSpecs(note: string): boolean {
 
 /** An official document, or why it cannot be read here. */
 export type Spec =
-  | { readonly kind: "there"; readonly file: string }
-  | { readonly kind: "missing"; readonly why: string };
+  { readonly kind: "there"; readonly file: string } | { readonly kind: "missing"; readonly why: string };
 
 /** Looks for a document by its name. */
 export function findSpec(name: string): Spec {

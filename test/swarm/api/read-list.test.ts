@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { z } from "zod";
 import { BodyTooLarge } from "../../../src/swarm/api/http.ts";
@@ -34,7 +34,7 @@ describe("a list of an engine", () => {
   it("is what JSON says it is, however long it is, and however it is written and cut", async () => {
     const item = fc.record({ Name: fc.string({ unit: "grapheme" }), Values: fc.array(fc.jsonValue({ maxDepth: 0 })) });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(item, { minLength: 1, maxLength: 4 }),
         fc.constantFrom(undefined, 2, "\t"),
         fc.constantFrom(1, 1.2 * MiB),

@@ -1,5 +1,5 @@
 import { setImmediate as tick } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { sharedRead } from "../../../src/util/async/concurrency.ts";
 
@@ -21,7 +21,7 @@ test.each(["fulfilled", "rejected"])("a hundred callers share four reads that ar
 
 test("whoever changes something and then reads sees the change, in any order of answers", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.scheduler(), async (order) => {
+    fc.property(fc.scheduler(), async (order) => {
       let version = 0;
       const read = sharedRead(() => order.schedule(Promise.resolve(version)));
       const changeAndRead = async (): Promise<void> => {

@@ -1,11 +1,10 @@
-import fs from "node:fs";
+import { execFileSync } from "node:child_process";
 import { link, mkdir, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { Readable } from "node:stream";
 import { Header } from "tar";
-import { expect, it, onTestFinished, vi } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { packArchive, unpackArchive } from "../../../src/util/fs/archives.ts";
-import { seed, seeded } from "../../support/seeded.ts";
 import { temporaryFolder } from "../../support/temporary.ts";
 
 const file = (name, mode = 0o644) => ({ path: name, type: "File", size: 1, mode });
@@ -81,16 +80,36 @@ it("a folder is merged into an existing one, through none of its links", async (
   expect([await readFile(at("secret"), "utf8"), await readFile(at("deep/copy/a"), "utf8")]).toEqual(["mine", "x"]);
 });
 
-it("packs all hard links, in whatever order the disk answers", async () => {
+it("packs all hard links, and leaves out a pipe", async () => {
   const { at } = await place();
   await mkdir(at("from/deep"), { recursive: true });
+  execFileSync("mkfifo", [at("from/deep/pipe")]);
   for (let index = 0; index < 30; index++) await link(at("secret"), at(`from/deep/${index}`));
-  const [{ lstat }, random] = [fs, seeded(seed)];
-  using _late = vi.spyOn(fs, "lstat").mockImplementation((...args) => setTimeout(lstat, 6 * random(), ...args));
   for (let round = 0; round < 8; round++) {
     await unpackArchive(packArchive(at("from"), "top"), { root: "top", target: at(`to${round}`) });
     expect(await readdir(at(`to${round}/deep`))).toHaveLength(30);
   }
+});
+
+it.each([600, 4096])(
+  "a source that fails after %d bytes is not taken for a bad archive, and leaves nothing",
+  async (size) => {
+    const { at, list } = await place();
+    const lost = new Error("the connection is lost");
+    async function* chunks() {
+      yield archive([top, file("top/a")]).subarray(0, size);
+      throw lost;
+    }
+    await expect(unpackArchive(chunks(), { root: "top", target: at("deep/copy") })).rejects.toBe(lost);
+    expect(await list()).toEqual(["deep", "secret"]);
+  },
+);
+
+it("packs a file whose name begins with @", async () => {
+  const { at } = await place();
+  await link(at("secret"), at("@notes"));
+  await unpackArchive(packArchive(at("@notes"), "one"), { root: "one", target: at("two") });
+  expect(await readFile(at("two"), "utf8")).toBe("mine");
 });
 
 it("what is packed is unpacked under another name, with long names and many hard links", async () => {

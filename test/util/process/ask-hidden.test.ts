@@ -1,4 +1,5 @@
 import { PassThrough } from "node:stream";
+import { text } from "node:stream/consumers";
 import { describe, expect, it } from "vitest";
 import { askHidden } from "../../../src/util/process/ask.ts";
 
@@ -21,7 +22,7 @@ describe("a question whose answer is not shown", () => {
     const asking = askHidden(at, "Passphrase: ", never);
     at.input.write(typed);
     expect(await asking).toBe(expected);
-    expect(String(at.output.read())).toBe("Passphrase: \n");
+    expect(await text(at.output.end())).toBe("Passphrase: \n");
     expect(at.raw).toEqual([true, false]);
   });
 

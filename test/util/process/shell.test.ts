@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { quoteArgument, quoteCommand } from "../../../src/util/process/shell.ts";
 
@@ -27,7 +27,7 @@ test.each([
   expect(quoteCommand(argv)).toBe(written);
 });
 
-test("a shell sees exactly these words", () => {
+test("a shell sees exactly these words", async () => {
   const word = fc.string({
     unit: fc.constantFrom(
       "a",
@@ -52,7 +52,7 @@ test("a shell sees exactly these words", () => {
       "\t",
     ),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(word, { maxLength: 6 }), (words) => {
       const command = quoteCommand(["printf", "%s\\0", "first", ...words]);
       const { stdout } = spawnSync("sh", ["-c", command], { encoding: "utf8" });

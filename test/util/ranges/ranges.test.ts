@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { BeltError } from "../../../src/util/errors.ts";
 import { RangeFault } from "../../../src/util/ranges/fault.ts";
@@ -190,8 +190,8 @@ describe("for any input", () => {
     maxLength: 25,
   });
 
-  test("compressed names expand to the same names", () => {
-    fc.assert(
+  test("compressed names expand to the same names", async () => {
+    await fc.assert(
       fc.property(names, (given) => {
         const compressed = compressNames(given);
         const back = compressed === "" ? [] : parseRange(compressed);
@@ -200,8 +200,8 @@ describe("for any input", () => {
     );
   });
 
-  test("compression does not depend on the order and is stable", () => {
-    fc.assert(
+  test("compression does not depend on the order and is stable", async () => {
+    await fc.assert(
       fc.property(names, (given) => {
         const once = compressNames(given);
         expect(compressNames([...given].reverse())).toBe(once);
@@ -210,8 +210,8 @@ describe("for any input", () => {
     );
   });
 
-  test("a text gives valid names without duplicates, or a refusal that points into it", () => {
-    fc.assert(
+  test("a text gives valid names without duplicates, or a refusal that points into it", async () => {
+    await fc.assert(
       fc.property(fc.oneof(source, fc.string({ unit: "binary" })), (text) => {
         const result = attempt(text);
         if (result instanceof BeltError) {
@@ -226,8 +226,8 @@ describe("for any input", () => {
     );
   });
 
-  test("ranges side by side are their parts, in order", () => {
-    fc.assert(
+  test("ranges side by side are their parts, in order", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.oneof(label, numbered), { minLength: 1, maxLength: 20 }), (given) => {
         const expected = [...new Set(given)];
         expect(parseRange(given.join(" "))).toEqual(expected);
@@ -237,8 +237,8 @@ describe("for any input", () => {
     );
   });
 
-  test("natural order is a total order", () => {
-    fc.assert(
+  test("natural order is a total order", async () => {
+    await fc.assert(
       fc.property(numbered, numbered, label, (a, b, c) => {
         expect(Math.sign(naturalCompare(a, b))).toBe(-Math.sign(naturalCompare(b, a)) + 0);
         expect(naturalCompare(a, b) === 0).toBe(a === b);

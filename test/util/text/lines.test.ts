@@ -1,13 +1,13 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { LineSplitter } from "../../../src/util/text/lines.ts";
 
 describe("LineSplitter", () => {
-  it("gives the same lines however the bytes are cut into chunks", () => {
+  it("gives the same lines however the bytes are cut into chunks", async () => {
     const text = fc
       .array(fc.string({ unit: "binary" }).map((line) => line.replaceAll("\n", "")))
       .map((l) => l.join("\n"));
-    fc.assert(
+    await fc.assert(
       fc.property(text, fc.array(fc.nat(40)), (whole, sizes) => {
         const bytes = Buffer.from(whole);
         const splitter = new LineSplitter();

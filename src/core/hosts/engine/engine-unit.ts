@@ -95,9 +95,7 @@ fi`;
 
 /** What to do with a file of ours. */
 export type FileChange =
-  | { readonly kind: "keep" }
-  | { readonly kind: "write"; readonly text: string }
-  | { readonly kind: "remove" };
+  { readonly kind: "keep" } | { readonly kind: "write"; readonly text: string } | { readonly kind: "remove" };
 
 /** The changes to make on the machine, in this order. */
 export interface Application {

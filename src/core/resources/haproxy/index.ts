@@ -11,8 +11,7 @@ const turns = new WeakMap<HaproxyContext["sessions"], Mutex>();
 
 /** The balancer that is the distribution's HAProxy on each machine of the group `on`. Each call asks the machines anew. */
 export function haproxyKind(context: HaproxyContext, on: string): BalancerKind {
-  const turn = turns.get(context.sessions) ?? new Mutex();
-  turns.set(context.sessions, turn);
+  const turn = turns.getOrInsertComputed(context.sessions, () => new Mutex());
   const fresh = (): Haproxy => new Haproxy(context, on);
   const driver: BalancerDriver = {
     check: (...args) => fresh().check(...args),

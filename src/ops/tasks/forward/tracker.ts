@@ -61,7 +61,7 @@ export class Tracker {
   /** Follows the service until the signal aborts. @throws BeltError `task.not-running` once the service is removed. */
   async follow(name: string, first: NamedTask, signal: AbortSignal): Promise<never> {
     const isSuccessor = successorsOf(name, first);
-    for (let tasks: readonly NamedTask[] = [first]; ; ) {
+    for (let tasks: readonly NamedTask[] = [first]; ;) {
       await this.#context.deps.clock.sleep(pollMs, signal);
       // While no manager answers, the relay stays, and a broken one is started again in a task that is known.
       tasks = (await this.#list(first.service.name, signal)) ?? tasks;

@@ -24,8 +24,7 @@ export function serveFolder(
   signal: AbortSignal,
   onProgress: () => void = () => {},
 ): Promise<void> {
-  const turns = disks.get(folder) ?? new Semaphore(2);
-  disks.set(folder, turns);
+  const turns = disks.getOrInsertComputed(folder, () => new Semaphore(2));
   return new Promise((resolve, reject) => {
     const server = createServer({
       settings: { initialWindowSize: 2 ** 22, maxConcurrentStreams: 8 },

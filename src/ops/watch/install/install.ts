@@ -151,10 +151,10 @@ export async function reinstall(
   signal: AbortSignal,
 ): Promise<Outcome> {
   const { targets, deliveries } = await prepare(context, names, {}, signal);
-  const courier = new Courier(context.spec.name);
+  const courier = new Courier(context);
   for (const { name, machine } of targets) {
     const connection = await context.sessions.connect(machine, answerDeadlineMs, signal);
-    await courier.deliver(connection, deliveries.get(name) ?? { hasPackage: true }, signal);
+    await courier.deliver({ machine, connection }, deliveries.get(name) ?? { hasPackage: true }, signal);
   }
   return await install(context, names, {}, signal, "watch");
 }
@@ -182,12 +182,13 @@ export async function install(
     const flags = [...optionsOf(options), ...(options.program === undefined ? [] : ["--program", options.program])];
     const again = quoteCommand(["belt", "watch", "install", compressNames(names), ...flags]);
 
-    const courier = new Courier(context.spec.name);
+    const courier = new Courier(context);
     const programs = new Map<string, Delivered>();
     await mapBounded(now, maxAtOnce, (view) =>
       results.phase(view.name, "host", async () => {
         const delivery = deliveries.get(view.name) ?? { hasPackage: true };
-        programs.set(view.name, await courier.deliver(await connect(view), delivery, signal));
+        const session = { machine: view.machine, connection: await connect(view) };
+        programs.set(view.name, await courier.deliver(session, delivery, signal));
         return { effect: "changed", detail: "belt is installed" };
       }),
     );

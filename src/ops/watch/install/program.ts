@@ -1,7 +1,10 @@
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
+import type { ClusterContext } from "../../../core/context.ts";
+import { installTools } from "../../../core/hosts/packages/install-tools.ts";
 import { field, mustRunScript, runScript } from "../../../core/hosts/steps/script.ts";
 import { watcherFiles } from "../../../core/hosts/watcher-files.ts";
+import type { Session } from "../../../core/sessions.ts";
 import type { Connection } from "../../../ssh/connection.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { kindOf, sha256Of } from "../../../util/fs/file-contents.ts";
@@ -28,14 +31,15 @@ export interface Delivery {
   readonly hasPackage: boolean;
 }
 
-const wayOut =
-  "Install Node.js 22.13 or newer there, or name belt's single executable for that system with --program FILE.";
+const leastNode = 26;
+const wayOut = `Install Node.js ${leastNode} or newer there, or name belt's single executable for that system with --program FILE.`;
+/** Node.js needs this library, which minimal systems lack. */
+const atomics = { file: "libatomic.so.1", package: "libatomic1" };
 const systems: Readonly<Record<string, string>> = { x86_64: "linux x64", aarch64: "linux arm64" };
 
 /** Chooses the smallest delivery that can run on a machine. Pure. @throws BeltError `host.unfit` */
 export function deliveryFor({ name, processor, node, nodeVersion }: Platform, own: OwnProgram): Delivery {
-  const [major = 0, minor = 0] = nodeVersion.slice(1).split(".").map(Number);
-  const isRecent = major === 20 ? minor >= 19 : major * 1000 + minor >= 22_013;
+  const isRecent = Number.parseInt(nodeVersion.slice(1), 10) >= leastNode;
   if (own.form === "package" && isRecent) return { node, hasPackage: true };
   if (own.form !== "sources" && systems[processor] === own.system)
     return { executable: own.executable, hasPackage: own.form === "package" };
@@ -76,26 +80,31 @@ export interface Delivered {
 
 /** Copies belt to machines, beside the build that may be running there. Each archive is made once. */
 export class Courier {
-  readonly #cluster: string;
+  readonly #context: Pick<ClusterContext, "deps" | "spec">;
   readonly #archives = new Map<string, ReturnType<typeof pack>>();
 
-  constructor(cluster: string) {
-    this.#cluster = cluster;
+  constructor(context: Pick<ClusterContext, "deps" | "spec">) {
+    this.#context = context;
   }
 
   /** Copies it unless it is there, and tries it. @throws BeltError `host.unfit` if it does not run. */
-  async deliver(connection: Connection, delivery: Delivery, signal: AbortSignal): Promise<Delivered> {
+  async deliver(
+    session: Pick<Session, "connection" | "machine">,
+    delivery: Delivery,
+    signal: AbortSignal,
+  ): Promise<Delivered> {
+    const { connection } = session;
     const key = JSON.stringify(delivery);
-    const packing = this.#archives.get(key) ?? pack(delivery);
-    this.#archives.set(key, packing);
+    const packing = this.#archives.getOrInsertComputed(key, () => pack(delivery));
     const { digest, archive } = await packing;
-    const { programs } = watcherFiles(this.#cluster);
+    const { programs } = watcherFiles(this.#context.spec.name);
     const folder = `${programs}/${digest}`;
     const command = delivery.hasPackage ? [delivery.node ?? `${folder}/node`, `${folder}/bin.js`] : [`${folder}/belt`];
     // Without a home, it leaves no cache behind.
     const trying = `HOME=/nonexistent ${quoteCommand([...command, "watch", "--help"])} >/dev/null`;
     const isThere = await runScript(connection, { title: "try belt", text: trying }, signal);
     if (isThere.code === 0) return { folder, command };
+    if (delivery.executable !== undefined) await this.#provideAtomics(session, signal);
     await connection.writeFile(`${folder}.tgz`, await archive(), 0o600, signal);
     const text = `
 rm -rf ${folder} ${folder}.new && mkdir ${folder}.new && tar -xzf ${folder}.tgz -C ${folder}.new &&
@@ -106,7 +115,18 @@ return 1`;
     const { code, output } = await runScript(connection, { title: "unpack belt", text, deadlineMs: 300_000 }, signal);
     if (code === 0) return { folder, command };
     const said = output.split("\n").at(-1) || "no output";
-    throw new BeltError("host.unfit", `belt does not run on ${connection.name}: ${said}`, { hint: wayOut });
+    const hint = said.includes(atomics.file)
+      ? `Install that library there, and run the command again. On Debian and Ubuntu: apt-get install ${atomics.package}`
+      : wayOut;
+    throw new BeltError("host.unfit", `belt does not run on ${connection.name}: ${said}`, { hint });
+  }
+
+  async #provideAtomics(session: Pick<Session, "connection" | "machine">, signal: AbortSignal): Promise<void> {
+    if (this.#context.spec.engine.install === "never") return;
+    const text = `if command -v apt-get >/dev/null && ! ldconfig -p | grep -qF ${atomics.file}; then say missing yes; fi`;
+    const look = { title: "look for libatomic", readOnly: true, text };
+    if (!field(await mustRunScript(session.connection, look, signal), "missing")) return;
+    await installTools(this.#context, session, { title: "install libatomic", packages: [atomics.package] }, signal);
   }
 }
 

@@ -101,9 +101,7 @@ export function openApi<S extends Sdk>(service: Service<S>, context: ApiContext<
   };
   const buckets = new Map<string, TokenBucket>();
   const bucketFor = (key: string, size: Bucket): TokenBucket => {
-    const found = buckets.get(key) ?? new TokenBucket(size, clock);
-    buckets.set(key, found);
-    return found;
+    return buckets.getOrInsertComputed(key, () => new TokenBucket(size, clock));
   };
   const call = async <T>(
     method: Method<S>,

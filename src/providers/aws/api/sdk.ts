@@ -3,7 +3,7 @@ import { z } from "zod";
 import type { Clock } from "../../../util/async/clock.ts";
 import { withDeadline } from "../../../util/async/deadline.ts";
 import { BeltError } from "../../../util/errors.ts";
-import { agentProxy } from "../../../util/net/own-proxy.ts";
+import { ownProxy } from "../../../util/net/own-proxy.ts";
 import { type Fault, networkFault } from "../../cloud/api/fault.ts";
 import { isPrivateWay, safeEndpoint } from "../../cloud/endpoint.ts";
 import type { ProviderContext } from "../../provider.ts";
@@ -102,7 +102,7 @@ export function configFor({ region, profile, endpoint, env }: SdkSettings) {
   const credentials = profile === undefined ? keysIn(env) : undefined;
   return {
     maxAttempts: 1,
-    requestHandler: { httpsAgent: { proxyEnv: agentProxy(env) } },
+    requestHandler: { httpsAgent: { proxyEnv: ownProxy(env) } },
     ...(chosenRegion === undefined ? {} : { region: chosenRegion }),
     ...(profile === undefined ? {} : { profile }),
     ...(endpoint === undefined ? {} : { endpoint }),

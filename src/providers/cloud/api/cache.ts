@@ -3,8 +3,7 @@ export class Cache<T> {
   readonly #results = new Map<string, Promise<T>>();
 
   get(key: string, load: () => Promise<T>): Promise<T> {
-    const result = this.#results.get(key) ?? load();
-    this.#results.set(key, result);
+    const result = this.#results.getOrInsertComputed(key, () => load());
     result.catch(() => this.#results.delete(key));
     return result;
   }

@@ -85,7 +85,7 @@ function codecOf({ type }: RecordSet): Codec {
 
 function readText(data: Buffer): string {
   const parts: Buffer[] = [];
-  for (const reader = new Reader(data); reader.offset < data.length; ) parts.push(reader.counted(1));
+  for (const reader = new Reader(data); reader.offset < data.length;) parts.push(reader.counted(1));
   return Buffer.concat(parts).toString();
 }
 

@@ -41,7 +41,7 @@ export function openClient(context: Parameters<typeof apiContext>[0]): Client {
   ): Promise<readonly T[]> => {
     const pageOf = z.object({ [kind]: z.array(item) });
     const items: T[] = [];
-    for (let page: number | null | undefined = 1; page; ) {
+    for (let page: number | null | undefined = 1; page;) {
       const call = { method: "GET", path: `${under}/${kind}`, query: { ...query, page, per_page: perPage } } as const;
       const body = await transport.send(call, signal);
       items.push(...(parsedReply(pageOf, body)[kind] ?? []));

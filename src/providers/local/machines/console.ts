@@ -26,7 +26,7 @@ async function* follow(
   await mustRecordOf(host.store, machine);
   const file = path.join(machineFolder(host.store.root, machine), "console.log");
   let decoder = new TextDecoder();
-  for (let offset = -tailBytes; !signal.aborted; ) {
+  for (let offset = -tailBytes; !signal.aborted;) {
     const { bytes, end, size } = await readBytes(file, offset, tailBytes);
     const text = plainLines(decoder.decode(bytes, { stream: true }));
     if (text !== "") yield text;

@@ -105,7 +105,7 @@ export class Client {
 
   async #pages<T>({ key, item, ...call }: Listing<T>, signal: AbortSignal): Promise<readonly T[] | undefined> {
     const [items, markers] = [[] as T[], new Set<string>()];
-    for (let query = call.query ?? {}; ; ) {
+    for (let query = call.query ?? {}; ;) {
       const body = await this.#send({ ...call, method: "GET", query }, signal).catch((error: unknown) => {
         if (markers.size > 0 && [400, 404].includes(answerOf(error)?.status ?? 0)) return null;
         throw error;

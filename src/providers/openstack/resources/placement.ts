@@ -80,7 +80,7 @@ function policyFor(spec: ProviderSpec & Partial<Pick<ResourceScope, "planned">>)
 async function listGroups(client: Client, clusterId: string, signal: AbortSignal): Promise<readonly ServerGroup[]> {
   const all = new Map<string, ServerGroup>();
   const listing = { ...groups, key: "server_groups", item: groupSchema, doing: "list the server groups" };
-  for (let offset = -1; offset < all.size; ) {
+  for (let offset = -1; offset < all.size;) {
     offset = all.size;
     for (const group of await client.list({ ...listing, query: { offset } }, signal)) all.set(group.id, group);
   }

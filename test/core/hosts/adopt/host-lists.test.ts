@@ -1,6 +1,6 @@
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { hostsFile } from "../../../../src/api/hosts.ts";
 import { readMachineStore } from "../../../../src/core/hosts/adopt/machine-store.ts";
@@ -278,8 +278,8 @@ describe("any hosts", () => {
   };
   const anyText = fc.tuple(anyHosts, anyLayout, fc.constantFrom(csv, csv, ...Object.values(formats)));
 
-  it("come back from every format and layout", () => {
-    fc.assert(
+  it("come back from every format and layout", async () => {
+    await fc.assert(
       fc.property(anyText, ([hosts, layout, write]) => {
         expect(hostsIn(write(hosts, layout)).toSorted()).toEqual(hosts.map(lineOf).toSorted());
       }),
@@ -287,8 +287,8 @@ describe("any hosts", () => {
     );
   });
 
-  it("are refused in every format if one address is mistyped", () => {
-    fc.assert(
+  it("are refused in every format if one address is mistyped", async () => {
+    await fc.assert(
       fc.property(anyText, fc.nat(), ([hosts, layout, write], at) => {
         const wrong = hosts.map((host, index) =>
           index === at % hosts.length ? { ...host, address: "10.0.0.312" } : host,
@@ -299,9 +299,9 @@ describe("any hosts", () => {
     );
   });
 
-  it("are read or refused with a message, however the text is damaged", () => {
+  it("are read or refused with a message, however the text is damaged", async () => {
     const damage = fc.string({ unit: fc.constantFrom(..."[]{}:,=\"'\n\t &*<-@") });
-    fc.assert(
+    await fc.assert(
       fc.property(anyText, fc.nat(), fc.nat(20), damage, ([hosts, layout, write], at, cut, put) => {
         const text = write(hosts, layout);
         const from = at % text.length;

@@ -62,7 +62,7 @@ export async function connect(env: Variables, pause: () => Promise<void>): Promi
     must,
     all: async (service, path, key, headers) => {
       const items: Json[] = [];
-      for (let next: string | undefined = path; next !== undefined; ) {
+      for (let next: string | undefined = path; next !== undefined;) {
         const page = await must(service, "GET", next, undefined, headers);
         items.push(...page[key]);
         next = nextLink(page[`${key}_links`]);

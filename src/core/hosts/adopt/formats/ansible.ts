@@ -118,9 +118,7 @@ function assignment(text: string): readonly [string, string] {
 }
 
 function groupOf({ groups }: Inventory, name: string): Group {
-  const group = groups.get(name) ?? { hosts: new Set(), parents: new Set(), vars: new Map() };
-  groups.set(name, group);
-  return group;
+  return groups.getOrInsertComputed(name, () => ({ hosts: new Set(), parents: new Set(), vars: new Map() }));
 }
 
 type Entries = readonly (readonly [string, unknown])[];
