@@ -24,7 +24,7 @@ jobs:
       - run: npm pkg set "homepage=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY#readme" "bugs.url=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/issues"
       - run: npm run package -- release/out
       - run: npm run build:deb -- linux-x64 linux-arm64 # last, as it writes the sums of all files
-      - run: npx --yes npm@11.19.1 publish --provenance --access public release/out/beltkit-*.tgz
+      - run: npx --yes npm@12.2.3 publish --provenance --access public release/out/beltkit-*.tgz
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: release

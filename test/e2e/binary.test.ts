@@ -46,9 +46,11 @@ it("makes a swarm from hosts on a bare Debian, installed as a package", async ()
   await copy(path.join(out, await debianPackage()), "/root/beltkit.deb");
   await copy(path.join(folder, "id"), "/root/.ssh/id_ed25519");
   await copy(path.join(folder, "known_hosts"), "/root/.ssh/known_hosts");
-  expect(await hosts.run(control, "dpkg --install /root/beltkit.deb >&2; command -v node npm belt")).toBe(
-    "/usr/bin/belt\n",
+  await hosts.run(
+    control,
+    "{ apt-get -q update && apt-get -qy install --no-install-recommends /root/beltkit.deb; } >&2",
   );
+  expect(await hosts.run(control, "command -v node npm belt")).toBe("/usr/bin/belt\n");
   await hosts.run(control, "cd /usr/share/doc/beltkit/html && ls index.html docs/scaling.html >&2");
   const addresses = targets.map(loginAt).join(" ");
   await hosts.run(control, `belt init ${addresses} --name shop --managers 1 >cluster.yml && belt up --yes >&2`);
