@@ -30,7 +30,8 @@ export async function copyBelt(folder: string) {
 export async function asLaptop(machine: Outside, base: "bare" | "full") {
   await copyBelt(await machine.pathOf("/opt/belt"));
   await cp("/bin/busybox", await machine.pathOf("/opt/belt/busybox"));
-  await machine.script(`useradd --create-home --groups docker dev
+  await machine.script(`{ apt-get -q update && apt-get -qy install libatomic1; } >/dev/null 2>&1
+useradd --create-home --groups docker dev
 mkdir /opt/belt/bin
 /opt/belt/busybox --install -s /opt/belt/bin
 ln -sf /usr/bin/docker /usr/bin/ssh /usr/bin/scp /opt/belt/bin
