@@ -4,7 +4,7 @@ import type { ImageStore, Machine, MachineRequest } from "../../providers/provid
 import { generateKeyPair } from "../../ssh/keys.ts";
 import type { Dependencies } from "../../state/dependencies.ts";
 import { digest } from "../../util/digest.ts";
-import { BeltError } from "../../util/errors.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { bootDeadlineMs } from "../context.ts";
 import type { OpenProvider } from "../fleet.ts";
@@ -107,10 +107,7 @@ async function bakeLayer(
   });
   const [outcome] = await provider.create([request], signal);
   try {
-    if (!outcome || outcome.kind === "refused")
-      throw new BeltError("provider.refused", `cannot create a machine to bake the image ${name}`, {
-        cause: outcome?.error,
-      });
+    if (!outcome || outcome.kind === "refused") throw noMachine(name, outcome?.error);
     const engine = await installOn(sessions, outcome.machine, deps, signal);
     await sessions.drop(outcome.machine);
     await images.keep(outcome.machine, name, engine, signal);
@@ -143,4 +140,11 @@ async function installOn(
   const { engineVersion } = context.facts;
   if (engineVersion !== undefined) return engineVersion;
   throw new BeltError("engine.install", "the engine was installed into the image, but does not report its version");
+}
+
+/** With the provider's reason and advice: on a new host, this is the first machine that it is asked for. */
+function noMachine(image: string, cause: Error | undefined): BeltError {
+  const what = `cannot create a machine to bake the image ${image}${cause ? `: ${cause.message}` : ""}`;
+  const hint = isBeltError(cause) ? cause.hint : undefined;
+  return new BeltError("provider.refused", what, { ...(hint === undefined ? {} : { hint }), cause });
 }
