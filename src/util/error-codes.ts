@@ -302,7 +302,8 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
     fix: "Run `belt swarm unlock`.",
   },
   "swarm.unverified": {
-    meaning: "The final check found nodes that are not ready, or overlay network traffic that does not get through.",
+    meaning:
+      "The final check found nodes that are not ready, overlay network traffic that does not get through, or a service that a recovery has left without tasks.",
     fix: "Correct the problem that the message names, then run the command again.",
   },
   "swarm.rollback-failed": {

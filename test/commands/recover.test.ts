@@ -293,6 +293,25 @@ it("shows that it waits for tasks, until they run", async () => {
   expect(looks).toBeGreaterThan(12);
 });
 
+it.each([
+  { ranOn: "node1", kind: "partial", failures: [/^the swarm is back; web ran before, but runs no task now: ./] },
+  { ranOn: "mg2", kind: "done", failures: [] },
+])("ends as $kind if a service from $ranOn runs no task afterwards", async ({ ranOn, kind, failures }) => {
+  await using world = await opened();
+  world.change(() => ({ tasks: [{ on: ranOn, service: "web" }] }));
+  await lose(world, "stopped", "mg1", "mg2");
+  let isBroken = false;
+  world.watch((call) => {
+    if (isBroken || !call.startsWith("GET /services")) return;
+    isBroken = true;
+    world.change(() => ({ tasks: [{ on: "node1", service: "web", isBroken }] }));
+  });
+  const outcome = await recover(world);
+  expect(outcome.failures.map(({ error }) => error.message)).toEqual(failures.map((one) => expect.stringMatching(one)));
+  expect([outcome.kind, outcome.next]).toEqual([kind, kind === "done" ? undefined : "belt status"]);
+  expect(votes(world)).toEqual([["mg1", "mg2", "mg3"]]);
+});
+
 it("leads the workers to the survivor before it starts alone, so that none finds a lost manager, and ends that", async () => {
   await using world = await opened();
   await lose(world, "stopped", "mg1", "mg2");

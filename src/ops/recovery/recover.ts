@@ -30,6 +30,7 @@ import { readMembership } from "./inspect.ts";
 import { actionsOf, needsEngineRestart, type RecoveryStep } from "./plan.ts";
 import { rebuildSwarm, type Work, wipeSwarmState } from "./rebuild.ts";
 import { desiredManagers } from "./repair.ts";
+import { runningServices, stoppedError } from "./running-services.ts";
 import { keptNow, probeManager, type Watching, watchSwarm } from "./watch-swarm.ts";
 
 /** What the user asked for and agreed to. */
@@ -50,7 +51,8 @@ export interface RecoverOptions extends Watching, Pick<Approval, "actions" | "al
 export async function recover(context: ClusterContext, options: RecoverOptions, signal: AbortSignal): Promise<Outcome> {
   const results = new RunResults(context);
   const givenUp = new Set(options.givenUp);
-  const { recovery, managers, move } = await findRecovery(context, givenUp, signal);
+  const found = await findRecovery(context, givenUp, signal);
+  const { recovery, managers, move } = found;
   const { shown } = options;
   const known = recovery.steps.filter((step) =>
     shown?.some(({ action, name }) => action === step.action && name === step.name),
@@ -60,6 +62,7 @@ export async function recover(context: ClusterContext, options: RecoverOptions, 
   if (move?.lead)
     claimed.push(move.lead.machine, ...move.followers.flatMap((one) => (one.isManager ? one.machine : [])));
   await using _ = await claimMachines(context, claimed, signal); // none if a leader is there, and with it the lock
+  const ran = await runningServices(context, found, givenUp, signal);
   const work: Work = { context, results, recovery, managers };
   let kept: readonly StoredObject[] | undefined;
   let releaseWorkers: (() => Promise<unknown>) | undefined;
@@ -84,7 +87,8 @@ export async function recover(context: ClusterContext, options: RecoverOptions, 
     await completeManagers(context, { results, givenUp, allowBadEngine, moved: recovery.moved }, signal);
   }
   if (results.failures.length === 0 && results.changed) await undrain(context, undefined, signal);
-  if (results.failures.length === 0) await watchSwarm(context, { ...options, results, givenUp, kept }, signal);
+  const watch = { ...options, results, givenUp, kept };
+  const stopped = results.failures.length === 0 ? await watchSwarm(context, watch, signal) : [];
   if (results.failures.length === 0) {
     await releaseWorkers?.();
     await closeWhatIsDone(context, givenUp);
@@ -98,7 +102,11 @@ export async function recover(context: ClusterContext, options: RecoverOptions, 
   await diagnoseFailures(context, results, signal);
   const failed = new Set(results.failures.map(({ machine }) => machine));
   const machines = [...(await machinesByName(context, signal)).values()].filter(({ name }) => !failed.has(name));
-  return conclude(context, results, machines, resumeCommand(options.givenUp));
+  const harmed = stopped.filter(({ service }) => ran.has(service.id));
+  const [first] = desiredManagers(context.spec, givenUp);
+  const next = harmed.length > 0 && failed.size === 0 ? "belt status" : resumeCommand(options.givenUp);
+  if (first && harmed.length > 0) results.report(first.name, "verify", stoppedError(harmed));
+  return conclude(context, results, machines, next);
 }
 
 /** What an interrupted recovery may have left open, apart from its work on managers. */

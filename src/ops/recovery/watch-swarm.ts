@@ -10,7 +10,7 @@ import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { StoredObject } from "../../swarm/engine.ts";
 import { isTransient, noManager } from "../../swarm/managers.ts";
-import { isShort, unclearText } from "../../swarm/tasks/judge.ts";
+import { isShort, type Judged, unclearText } from "../../swarm/tasks/judge.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import { findingLine } from "../../util/finding.ts";
 import { unlockManager } from "../membership/unlock-swarm.ts";
@@ -44,13 +44,16 @@ const pollMs = 2000;
  * is ready, and every service has its tasks. If anything was changed, it must also stay so for a while. A failure goes to the results.
  * Missing tasks, secrets and configs, nodes outside of the routing mesh, and managers that the file does not have, are only reported:
  * another try would not help.
+ *
+ * @returns the services that ran no task at any time since the swarm was complete.
  */
-export async function watchSwarm(context: LiveCluster, watch: Watch, signal: AbortSignal): Promise<void> {
+export async function watchSwarm(context: LiveCluster, watch: Watch, signal: AbortSignal): Promise<readonly Judged[]> {
   const [first] = desiredManagers(context.spec, watch.givenUp);
-  if (!first) return;
-  await watch.results
+  if (!first) return [];
+  const result = await watch.results
     .phase(first.name, "verify", () => untilSteady(context, watch, signal))
     .catch(() => signal.throwIfAborted());
+  return result?.stopped ?? [];
 }
 
 /** Checks what "ready" does not tell of the manager that the swarm was started from: containers, and overlay networks. A failure goes to the results. */
@@ -72,7 +75,11 @@ export async function probeManager(
   await results.phase(machine.name, "verify", probe).catch(() => signal.throwIfAborted());
 }
 
-async function untilSteady(context: LiveCluster, watch: Watch, signal: AbortSignal): Promise<PhaseResult> {
+async function untilSteady(
+  context: LiveCluster,
+  watch: Watch,
+  signal: AbortSignal,
+): Promise<PhaseResult & Pick<Check, "stopped">> {
   const { clock } = context.deps;
   const { changed } = watch.results;
   const end = clock.elapsed() + watch.verifyMs;
@@ -81,7 +88,7 @@ async function untilSteady(context: LiveCluster, watch: Watch, signal: AbortSign
   const ofMesh = seen.observed ? await meshFindings(context, seen.observed, [], signal) : [];
   for (const message of [...seen.notes, ...ofMesh.map(findingLine)]) emit(context, { event: "note", message });
   if (watch.kept) await reportLost(context, watch.kept, signal);
-  return { effect: "unchanged", detail: "all nodes are ready" };
+  return { effect: "unchanged", detail: "all nodes are ready", stopped: seen.stopped };
 }
 
 /** Polls until nothing is wrong. @throws BeltError `swarm.unverified` at the end of the time. */
@@ -122,14 +129,20 @@ async function staysComplete(context: LiveCluster, watch: Watch, first: Check, o
       const next = await untilComplete(context, watch, { end, waitsForTasks: false }, signal);
       if (next.state !== seen.state) since = clock.elapsed();
       if (since + watch.steadyMs > end) throw unverified("the nodes' states keep changing");
-      seen = next;
+      seen = following(seen, next);
     }
     return seen;
   } catch (error) {
     outer.throwIfAborted();
     if (!watching?.signal.aborted) throw error;
-    return await untilComplete(context, watch, { end: clock.elapsed(), waitsForTasks: false }, outer);
+    return following(seen, await untilComplete(context, watch, { end: clock.elapsed(), waitsForTasks: false }, outer));
   }
+}
+
+/** A service that keeps crashing is without a task only now and then, and does not count as stopped. */
+function following(last: Check, next: Check): Check {
+  const ids = new Set(last.stopped.map(({ service }) => service.id));
+  return { ...next, stopped: next.stopped.filter(({ service }) => ids.has(service.id)) };
 }
 
 function unverified(message: string): BeltError {
@@ -162,6 +175,8 @@ interface Check {
   readonly notes: readonly string[];
   /** The names of the services whose missing tasks the swarm may still start. */
   readonly short: readonly string[];
+  /** The services that lack tasks and run none. */
+  readonly stopped: readonly Judged[];
   /** The same text as long as nothing changes. */
   readonly state: string;
 }
@@ -193,11 +208,12 @@ async function check(context: LiveCluster, givenUp: ReadonlySet<string>, signal:
         ),
       ],
       short: short.flatMap(({ service, down }) => (down.length > 0 || service.waitsFor ? [] : service.name)),
+      stopped: short.filter(({ running, service }) => running === 0 && !service.goal.isJob),
       state: nodes.toSorted().join("\n"),
     };
   } catch (error) {
     if (signal.aborted || !isTransient(error)) throw error;
-    return { faults: [error.message], notes: [], short: [], state: error.message };
+    return { faults: [error.message], notes: [], short: [], stopped: [], state: error.message };
   }
 }
 
