@@ -45,6 +45,6 @@ export async function runningServices(
 export function stoppedError(stopped: readonly Judged[]): BeltError {
   const lines = stopped.map(({ service, reason }) => `${service.name} ran before, but runs no task now: ${reason}`);
   return new BeltError("swarm.unverified", `the swarm is back; ${lines.join("; ")}`, {
-    hint: "To find the cause: belt status",
+    hint: "Correct what keeps the tasks from starting.",
   });
 }
