@@ -312,6 +312,28 @@ it.each([
   expect(votes(world)).toEqual([["mg1", "mg2", "mg3"]]);
 });
 
+it.each([
+  { looks: 5, kind: "partial" },
+  { looks: 25, kind: "done" },
+])("ends as $kind if a service loses its task at look $looks of the last minute", async ({ looks, kind }) => {
+  await using world = await opened();
+  const task = { on: "node1", service: "web" };
+  world.change(() => ({ tasks: [task] }));
+  await lose(world, "stopped", "mg1", "mg2");
+  let left = Number.POSITIVE_INFINITY;
+  world.watch((call) => {
+    if (call.startsWith("GET /services") && --left === 0)
+      world.change(() => ({ tasks: [{ ...task, isBroken: true }] }));
+  });
+  const onComplete = () => {
+    left = looks;
+    return { signal, [Symbol.dispose]: () => {} };
+  };
+  const outcome = await world.with((cluster) => cluster.recover({ givenUp: [], ...watching, onComplete }, signal));
+  expect(outcome.kind).toBe(kind);
+  expect(JSON.stringify(world.events)).toContain("service web: 0 of 1 tasks run");
+});
+
 it("leads the workers to the survivor before it starts alone, so that none finds a lost manager, and ends that", async () => {
   await using world = await opened();
   await lose(world, "stopped", "mg1", "mg2");

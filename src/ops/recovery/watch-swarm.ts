@@ -38,6 +38,8 @@ export interface Watch extends Watching {
 }
 
 const pollMs = 2000;
+/** A service that keeps crashing is without a task now and then, but not for this long. */
+const stoppedAfterMs = 20_000;
 
 /**
  * Watches a swarm until it is complete: every manager of the file has a vote and its machine's address, every running machine's node
@@ -45,7 +47,7 @@ const pollMs = 2000;
  * Missing tasks, secrets and configs, nodes outside of the routing mesh, and managers that the file does not have, are only reported:
  * another try would not help.
  *
- * @returns the services that ran no task at any time since the swarm was complete.
+ * @returns the services that run no task at the end, unless they still ran one just before.
  */
 export async function watchSwarm(context: LiveCluster, watch: Watch, signal: AbortSignal): Promise<readonly Judged[]> {
   const [first] = desiredManagers(context.spec, watch.givenUp);
@@ -123,26 +125,29 @@ async function staysComplete(context: LiveCluster, watch: Watch, first: Check, o
   const signal = watching ? AbortSignal.any([outer, watching.signal]) : outer;
   let [seen, since] = [first, clock.elapsed()];
   const end = since + watch.verifyMs + watch.steadyMs;
+  /** When each service lost its last task, if that was during this watch. */
+  const stoppedAtMs = new Map<string, number>();
+  const see = (next: Check): void => {
+    const known = new Set(seen.stopped.map(({ service }) => service.id));
+    for (const { service } of next.stopped) if (!known.has(service.id)) stoppedAtMs.set(service.id, clock.elapsed());
+    seen = next;
+  };
   try {
     while (clock.elapsed() - since < watch.steadyMs) {
       await clock.sleep(pollMs, signal);
       const next = await untilComplete(context, watch, { end, waitsForTasks: false }, signal);
       if (next.state !== seen.state) since = clock.elapsed();
       if (since + watch.steadyMs > end) throw unverified("the nodes' states keep changing");
-      seen = following(seen, next);
+      see(next);
     }
-    return seen;
   } catch (error) {
     outer.throwIfAborted();
     if (!watching?.signal.aborted) throw error;
-    return following(seen, await untilComplete(context, watch, { end: clock.elapsed(), waitsForTasks: false }, outer));
+    see(await untilComplete(context, watch, { end: clock.elapsed(), waitsForTasks: false }, outer));
   }
-}
-
-/** A service that keeps crashing is without a task only now and then, and does not count as stopped. */
-function following(last: Check, next: Check): Check {
-  const ids = new Set(last.stopped.map(({ service }) => service.id));
-  return { ...next, stopped: next.stopped.filter(({ service }) => ids.has(service.id)) };
+  const isLasting = ({ service }: Judged): boolean =>
+    clock.elapsed() - (stoppedAtMs.get(service.id) ?? Number.NEGATIVE_INFINITY) >= stoppedAfterMs;
+  return { ...seen, stopped: seen.stopped.filter(isLasting) };
 }
 
 function unverified(message: string): BeltError {
