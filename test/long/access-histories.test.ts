@@ -68,6 +68,20 @@ describe("given access", () => {
     expect(team.accepting()).toEqual([...all, "node2"]);
   });
 
+  it.each(["given", "renewed"])("is named by a restore that leaves it out, if %s after the backup", async (how) => {
+    await using team = await openTeam();
+    if (how === "renewed") await team.give("a");
+    await team.belt("a", "backup --to ../backups --yes");
+    await team.give("a");
+    changeWorld(team.at(), ({ machines: { node1 } }) => ({ machines: { node1 } }));
+    await mkdir(team.at("b"));
+    const said = await team.belt("b", "restore ../backups --yes");
+    expect(team.accepting()).toEqual(["node1"]);
+    const [, fix] = /key of cara \S+ opens node1, .*? Give it again with belt (.*?), or/.exec(said);
+    await team.belt("b", `${fix} --public-key ../cara.pub`);
+    expect(team.accepting()).toEqual(all);
+  });
+
   it("reaches no machine while the record cannot be read", async () => {
     await using team = await openTeam();
     await team.belt("a", "stop node1 --yes");

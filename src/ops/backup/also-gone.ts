@@ -18,9 +18,10 @@ import { resumedSpec } from "../../swarm/tasks/data-spec.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
-import { belt } from "../../util/finding.ts";
+import { belt, findingLine } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { endLostAccess } from "../access/change-access.ts";
+import { accessFindings, surveyAccess } from "../access/survey.ts";
 import { pushedTo } from "../images/pushed-label.ts";
 import { neededBy } from "../images/relay.ts";
 
@@ -35,6 +36,7 @@ export async function alsoGone(
     context.spec.backup?.volumes ? lostDumps(managers, backup, signal) : [],
     lostImages(context, managers, former, signal),
     lostWatchers(context, managers, signal),
+    lostGrants(context, managers, signal),
   ]);
   signal.throwIfAborted();
   return gone.flat();
@@ -108,6 +110,18 @@ async function lostWatchers(
     const state = answer?.status === "fulfilled" ? "is gone" : "could not be checked";
     return `The watcher on ${name} ${state}. To install it: ${belt("watch install", name)}`;
   });
+}
+
+/** Access that was given after the backup is known only to the surviving machines, so the new ones refuse it. */
+async function lostGrants(
+  context: ClusterContext,
+  { observed }: OpenSwarm,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const survey = await surveyAccess(context, { machines: machinesIn(observed), hasSwarm: true }, signal);
+  return accessFindings(survey)
+    .filter(({ code }) => code === "access.unconfirmed")
+    .map((one) => `After the restore, ${findingLine(one)}`);
 }
 
 /** Ends the access that only the backup vouches for. Returns a sentence for each operator, and one for the keys of its cluster file. */

@@ -80,6 +80,7 @@ const cases = [
   [4, "without its migration", (h) => h.migrations.pop(), (h) => (h.deploy.command.code = 1)],
   [5, "intern logs in", (h) => (h.up.logins.intern.mg1 = true), (h) => (h.rm.command.code = 3)],
   [5, "is refused", (h) => (h.backup.logins.intern.mg1 = false), (h) => (h.add.command.code = 1)],
+  [5, "is refused", (h) => [Object.assign(h.backup.logins.intern, { mg1: false }), Object.assign(h.backup.command, { line: "restore backups" })], (h) => (h.backup.command.output = "After the restore, the key of intern (SHA256:x) opens node1")],
   [6, "finds nothing, but lb1", (h) => silence("lb1", ...h.rm.checks.map(({ probe }) => probe)), (h) => complain(h.rm, "balancer")],
   [6, "exits with 6 (nodes)", (h) => complain(h.rm, "nodes"), (h) => (h.rm.checks[1].at = 340)],
   [6, "no alert is open", longOutage, (h) => [alert(h, 250, "begins"), alert(h, 400, "ends")]],

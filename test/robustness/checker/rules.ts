@@ -85,9 +85,12 @@ export const rules: Readonly<Record<string, Rule>> = {
       const [command, rival] = last ? ran(last, change) : [];
       if (command?.code !== 0 || rival) continue;
       const isGiven = command.line.startsWith("access add");
-      // The manual: a restore ends the access that no machine still grants, and says so.
+      // The manual: a restore ends the access that no machine still grants, spreads none that its backup lacks, and says so.
       const restores = past.slice(past.indexOf(last)).flatMap((one) => ran(one, /^restore/));
-      if (isGiven && JSON.stringify(restores).includes(`The access file of ${operator} no longer works`)) continue;
+      const told = new RegExp(
+        `The access file of ${operator} no longer works|After the restore, the key of ${operator} `,
+      );
+      if (isGiven && restores.some(({ output }) => told.test(output))) continue;
       const wrong = Object.keys(machines).filter((name) => machines[name] !== isGiven);
       // Rule 9 is for machines that are not in service yet.
       if (isGiven && wrong.length > 0 && isWhole(past.at(-1).after)) yield `${operator} has access, and is refused`;
