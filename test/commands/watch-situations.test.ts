@@ -308,6 +308,24 @@ describe("alerts", () => {
     },
   );
 
+  it.for([
+    [0, 1, ["begins", "ends"]],
+    [1, 0, ["begins", "ends", "begins"]],
+  ])("follow on after a restore, with %i tasks waiting at the backup", async ([atBackup, later, states]) => {
+    await using cluster = await openWatched(small);
+    const wait = (replicas) => cluster.serve("web", replicas, { constraints: ["node.labels.tier==none"] });
+    await using _ = cluster.ann.watch();
+    wait(atBackup);
+    await cluster.minutes(5);
+    const [{ configs }] = Object.values(cluster.world().swarms);
+    wait(later);
+    await cluster.minutes(5);
+    cluster.changeSwarm(() => ({ configs }));
+    wait(atBackup);
+    await cluster.minutes(5);
+    expect(told(cluster, /service web/).map(({ state }) => state)).toEqual(states);
+  });
+
   it("about a service are not put off by a manager that is away now and then", async () => {
     await using cluster = await openWatched(small);
     await using _ = cluster.ann.watch();

@@ -37,6 +37,8 @@ export class Outbox {
   readonly #reporter: Reporter;
   #own: Ledger | undefined;
   #isFileNewer = false;
+  /** The swarm's record as this watcher last saw it. */
+  #last: SharedRecord | undefined;
   /** Channels finish together: unless they take turns, one's older queue replaces the other's, and an alert is sent again. */
   readonly #changing = new Mutex();
   /** By channel, or by channel and alert if only that was refused. */
@@ -49,6 +51,18 @@ export class Outbox {
   constructor(id: string, reporter: Reporter) {
     this.#id = id;
     this.#reporter = reporter;
+  }
+
+  /**
+   * Takes in the swarm's record. One with an older heartbeat of this watcher has come from a backup, and gets the open alerts back:
+   * otherwise their ends would never be sent.
+   */
+  async follow(manager: ManagerApi, record: SharedRecord, signal: AbortSignal): Promise<SharedRecord> {
+    const { alerts, owners } = this.#last ?? record;
+    const beatOf = ({ watchers }: SharedRecord): number => watchers[this.#id]?.atMs ?? 0;
+    const isRestored = beatOf(record) < beatOf(this.#last ?? record);
+    this.#last = isRestored ? await updateRecord(manager, () => ({ alerts, owners }), signal) : record;
+    return this.#last;
   }
 
   /** Changes the record, and queues the news of that change with it. */
@@ -65,9 +79,9 @@ export class Outbox {
       told = noted.told;
       return { ...rest, ...noted.ledger };
     };
-    const record = await updateRecord(manager, withTold, signal);
+    this.#last = await updateRecord(manager, withTold, signal);
     this.#report(told);
-    return record;
+    return this.#last;
   }
 
   /** Queues what only this watcher can know, such as that no manager answers it. */

@@ -298,7 +298,8 @@ export class Watcher implements AsyncDisposable {
     this.#outageDiagnosis.atMs = Number.NEGATIVE_INFINITY;
     requireKnownLabels(swarm);
     const manager = managersVia(context, { ...answer, among: list.machines }).withoutWaiting;
-    const record = await readRecord(manager, signal);
+    const found = await readRecord(manager, signal);
+    const record = this.#options.dryRun ? found : await this.#outbox.follow(manager, found, signal);
     if (!record.revision)
       return void this.#reporter.state("waits", [
         "no cluster file with a watch section has been applied yet; to apply yours: belt up",
