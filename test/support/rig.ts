@@ -180,7 +180,8 @@ export function startBelt(cwd: string, words: readonly string[], given: Given = 
     child.once("error", reject);
     child.once("close", (code) => {
       const [stdout, stderr] = [lines.join("\n"), Buffer.concat(errors).toString()];
-      if (code !== 0) tellIfTestFails(words, `${told(events)}${stderr}`);
+      if (code !== 0)
+        tellIfTestFails(words, `${events.length > 0 ? told(events) : `${lines.slice(-40).join("\n")}\n`}${stderr}`);
       resolve({ code, stdout, stderr, events, durationMs: performance.now() - from });
     });
   });
