@@ -136,6 +136,7 @@ export class ClusterLock implements Lock {
   /** Why the command went on without a lease. */
   #givenUp: unknown;
   #renewing: Promise<void> | undefined;
+  #writing: Promise<void> | undefined;
   #beating: Promise<void> | undefined;
 
   constructor(local: Lock, requester: LockRequester, isStrict: boolean) {
@@ -263,7 +264,7 @@ export class ClusterLock implements Lock {
     return Math.max(clock.now() - this.#renewed.nowMs, clock.elapsed() - this.#renewed.elapsedMs);
   }
 
-  /** Concurrent calls share one write. */
+  /** Concurrent calls share one renewal, with its retries. */
   async #renew(): Promise<void> {
     if (this.#managers.size === 0 || isReadOnly()) return;
     this.#renewing ??= (this.#isStrict ? this.#renewOrEnd() : this.#renewIfPossible()).finally(() => {
@@ -316,7 +317,15 @@ export class ClusterLock implements Lock {
     });
   }
 
+  /** Concurrent calls share one write: what one has read before another wrote would look like the answer of a manager that lags. */
   async #write(signal: AbortSignal): Promise<void> {
+    this.#writing ??= this.#writeLease(signal).finally(() => {
+      this.#writing = undefined;
+    });
+    await this.#writing;
+  }
+
+  async #writeLease(signal: AbortSignal): Promise<void> {
     const { clock } = this.#requester;
     const write = async (manager: ManagerApi): Promise<void> => {
       const seen = await readSwarmLock(manager, signal);

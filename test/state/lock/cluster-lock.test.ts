@@ -54,6 +54,24 @@ describe("the lock in the swarm", () => {
     expect(all.mg1.calls.filter((call) => call === "swarm.setLabels")).toHaveLength(1);
   });
 
+  it("is confirmed for machines that are created together, whichever answer comes last", async () => {
+    await using all = await setting();
+    await using lock = await all.take("ann", "belt watch", true);
+    await lock.meet(all.mg1, signal);
+    await lock.assertHeld();
+    lock.fenceProviders();
+    const { inspect } = all.mg1.swarm;
+    let asked = 0;
+    vi.spyOn(all.mg1.swarm, "inspect").mockImplementation(async (inner) => {
+      const isLate = ++asked === 2;
+      const answer = await inspect(inner);
+      if (isLate) await new Promise(setImmediate);
+      return answer;
+    });
+    await Promise.all([1, 2, 3].map(() => lock.confirm({ operation: "create" })));
+    expect([lock.lost.aborted, asked]).toEqual([false, 1]);
+  });
+
   it("tells its owner who wants a pause, still after it was renewed, and nobody after him", async () => {
     await using all = await setting();
     const ann = await all.take("ann");
