@@ -1,6 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterEach, describe, expect, it, vi } from "vitest";
+import { markAlertsRestored } from "../../src/core/shared/record.ts";
 import { accepting, groupsOf } from "../support/in-world.ts";
 import { outside } from "../support/swarm/state.ts";
 import { hostnameOf } from "../support/unlike.ts";
@@ -17,6 +18,17 @@ const small = groupsOf("mg1", "node[1:3]");
 const database = { volume: "pgdata", constraints: ["node.labels.tier==data"] };
 const machineNews = (cluster) => cluster.news().filter((entry) => /^(create|remove|start|restart) \S+$/.test(entry));
 const told = (cluster, pattern) => cluster.sent.filter(({ text }) => pattern.test(text));
+
+/** The swarm's config with the watchers' record, as the engine's client offers it. */
+function recordConfig(cluster) {
+  const [{ configs }] = Object.values(cluster.world().swarms);
+  const [id, config] = Object.entries(configs).find(([, { spec }]) => spec.Name === "beltkit-watch");
+  const relabelled = (Labels) => ({ ...configs, [id]: { ...config, spec: { ...config.spec, Labels } } });
+  return {
+    list: async () => [{ labels: config.spec.Labels }],
+    setLabels: async (_, labels) => cluster.changeSwarm(() => ({ configs: relabelled(labels) })),
+  };
+}
 
 describe("a database whose node is away", () => {
   const falls = {
@@ -323,6 +335,43 @@ describe("alerts", () => {
     cluster.changeSwarm(() => ({ configs }));
     wait(atBackup);
     await cluster.minutes(5);
+    expect(told(cluster, /service web/).map(({ state }) => state)).toEqual(states);
+  });
+
+  it("end after the restore of a backup that is younger than the last heartbeat", async () => {
+    await using cluster = await openWatched(small);
+    const wait = (replicas) => cluster.serve("web", replicas, { constraints: ["node.labels.tier==none"] });
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(1);
+    const record = async () => JSON.parse((await recordConfig(cluster).list())[0].labels["belt.watch"]);
+    const backup = await record();
+    wait(1);
+    await cluster.minutes(5);
+    const { watchers } = await record();
+    await recordConfig(cluster).setLabels(
+      {},
+      { "belt.format": "1", "belt.watch": JSON.stringify({ ...backup, watchers }) },
+    );
+    wait(0);
+    await cluster.minutes(5);
+    expect(told(cluster, /service web/).map(({ state }) => state)).toEqual(["begins", "ends"]);
+  });
+
+  it.for([
+    ["holds", 1, ["begins"]],
+    ["is gone", 0, ["ends"]],
+  ])("of a restored backup are told once by a new watcher, if their condition %s", async ([, waiting, states]) => {
+    await using cluster = await openWatched(small);
+    const wait = (replicas) => cluster.serve("web", replicas, { constraints: ["node.labels.tier==none"] });
+    const first = cluster.ann.watch();
+    wait(1);
+    await cluster.minutes(5);
+    await first.end();
+    cluster.sent.length = 0;
+    await markAlertsRestored({ configs: recordConfig(cluster) }, signal);
+    wait(waiting);
+    await using _ = cluster.bob.watch();
+    await cluster.minutes(10);
     expect(told(cluster, /service web/).map(({ state }) => state)).toEqual(states);
   });
 

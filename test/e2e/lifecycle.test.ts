@@ -128,6 +128,14 @@ it("restores a backup after the loss of all managers, and new tasks get their se
   const passphrase = path.join(folder.path, "passphrase");
   await writeFile(passphrase, "correct horse battery\n");
   const [backups, key] = [path.join(folder.path, "backups"), ["--passphrase-file", passphrase]];
+  await rig.describe(`watch: {}\nengine: { daemon: { log-driver: local } }\n${file}`);
+  await done("up");
+  const alerted = JSON.stringify({ ...(await watchersRecord()), alerts: { price: "no machine is added" } });
+  await docker("mg1", "config rm beltkit-watch");
+  await docker(
+    "mg1",
+    `config create --label belt.format=1 --label 'belt.watch=${alerted}' beltkit-watch /etc/hostname`,
+  );
   const before = await contents();
   const made = await rig.belt("backup", "--to", backups, ...key);
   expect(made.code, made.stderr).toBe(0);
@@ -135,6 +143,7 @@ it("restores a backup after the loss of all managers, and new tasks get their se
   await done("restore", backups, ...key, ...briefly);
   await untilWhole();
   expect(await contents()).toEqual(before);
+  expect(await watchersRecord()).toHaveProperty("restored", ["price"]);
 
   const old = await settledTasks();
   await docker("mg1", "service scale --detach one=2");
@@ -147,6 +156,11 @@ it("restores a backup after the loss of all managers, and new tasks get their se
   expect(read).toEqual(["sesameblue"]);
   expect(endingOf(await rig.up())).toBe("unchanged");
 });
+
+async function watchersRecord() {
+  const [label] = await docker("mg1", `config inspect beltkit-watch --format '{{index .Spec.Labels "belt.watch"}}'`);
+  return JSON.parse(label);
+}
 
 /** The running tasks, once those that were replaced have stopped. */
 async function settledTasks() {

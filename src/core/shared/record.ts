@@ -39,6 +39,8 @@ export const ledgerSchema = z.object({
   alerts: z.record(z.string(), z.string()).default({}),
   /** The id of the watcher that has alerted each subject. */
   owners: z.record(z.string(), z.string()).default({}),
+  /** The keys of the alerts that came back with a backup. They may have ended since, so they are told again if they hold. */
+  restored: z.array(z.string()).optional(),
   outbox: z.array(queuedSchema).default([]),
 });
 
@@ -98,6 +100,8 @@ const schema = z.lazy(() =>
     lostData: z.array(z.string()).default([]),
     attempts: z.record(z.string(), attemptSchema).default({}),
     ...ledgerSchema.shape,
+    /** How many alerts were ever queued. Only a restore lowers it. */
+    alertCount: count.optional(),
     /** By channel, the watcher that is sending on it, and the alert. */
     sending: z.record(z.string(), z.string()).default({}),
     /** The recreated machines that have yet to get their installed watcher back. */
@@ -172,6 +176,15 @@ export async function updateRecord(
     else await manager.configs.create({ name: "beltkit-watch", labels, data: Buffer.from("See the label.") }, signal);
     return changed;
   });
+}
+
+/** Marks the open alerts as those of a backup. @throws BeltError `state.damaged`, `state.newer` */
+export async function markAlertsRestored(manager: Manager, signal: AbortSignal): Promise<void> {
+  await updateRecord(
+    manager,
+    ({ alerts }) => (Object.keys(alerts).length > 0 ? { restored: Object.keys(alerts) } : {}),
+    signal,
+  );
 }
 
 /** Removes the record and the revision. No watcher acts without them. @throws BeltError `state.newer` */

@@ -26,7 +26,7 @@ import { cautious } from "../../core/run/overrides.ts";
 import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import { stoppedInstead } from "../../core/run/stopped-instead.ts";
 import type { Session } from "../../core/sessions.ts";
-import { withdrawShared } from "../../core/shared/record.ts";
+import { markAlertsRestored, withdrawShared } from "../../core/shared/record.ts";
 import { shareRevision } from "../../core/shared/revision.ts";
 import { noVariables } from "../../core/variables.ts";
 import type { Machine } from "../../providers/provider.ts";
@@ -402,6 +402,7 @@ async function startFrom(
     }
     await renewAddress(context, { session, rootFolder, addresses, former: backup.address }, signal);
     await claim(context, session, signal);
+    await markAlertsRestored(engine, signal).catch(unlessUnreadable);
   };
   await pointWorkers(context, { machines: workers, manager: addresses.listenAddress }, signal);
   await context.journal.around("init", machine.name, work);
@@ -430,6 +431,11 @@ async function claim({ id }: ClusterContext, { engine }: Session, signal: AbortS
     await withdrawShared(engine, signal).catch(unlessNewer);
     await engine.swarm.setLabels({ ...labels, [clusterLabel]: id }, version, signal);
   });
+}
+
+/** A watchers' record that this belt cannot read does not stop a restore. */
+function unlessUnreadable(error: unknown): void {
+  if (!isBeltError(error, "state.damaged")) unlessNewer(error);
 }
 
 /** What a newer belt has stored for its watchers stays, and does not stop a restore. */

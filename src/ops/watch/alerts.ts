@@ -47,17 +47,17 @@ export function subjectOf(key: string): string {
 }
 
 /** A subject without a stage is no news once any of its stages was told. */
-function isTold(alerts: Ledger["alerts"], key: string): boolean {
-  return Object.keys(alerts).some((told) => told === key || subjectOf(told) === key);
+function isTold({ alerts, restored = [] }: Pick<Ledger, "alerts" | "restored">, key: string): boolean {
+  return Object.keys(alerts).some((told) => !restored.includes(told) && (told === key || subjectOf(told) === key));
 }
 
 /** What has begun or ended since the ledger was written. Pure. */
-export function newsOf({ alerts }: Ledger, { conditions, lasts }: Wrong): readonly News[] {
+export function newsOf(ledger: Ledger, { conditions, lasts }: Wrong): readonly News[] {
   const subjects = new Set([...conditions.keys()].map(subjectOf));
-  const ended = [...lastAlerts(alerts).keys()].filter((subject) => !subjects.has(subject) && !lasts(subject));
+  const ended = [...lastAlerts(ledger.alerts).keys()].filter((subject) => !subjects.has(subject) && !lasts(subject));
   return [
     ...[...conditions]
-      .filter(([key]) => !isTold(alerts, key))
+      .filter(([key]) => !isTold(ledger, key))
       .map(([key, condition]) => ({ key, condition, state: "begins" }) as const),
     ...ended.map((key) => ({ key, condition: "", state: "ends" }) as const),
   ];
@@ -70,11 +70,12 @@ export function withNews(
   teller: Teller,
 ): { readonly ledger: Ledger; readonly told: readonly Queued[] } {
   const [alerts, owners] = [{ ...before.alerts }, { ...before.owners }];
+  let { restored } = before;
   const told: Queued[] = [];
   for (const one of news) {
     const subject = subjectOf(one.key);
     const last = lastAlerts(alerts).get(subject);
-    if (one.state === "begins" ? isTold(alerts, one.key) : last === undefined && !one.event) continue;
+    if (one.state === "begins" ? isTold({ alerts, restored }, one.key) : last === undefined && !one.event) continue;
     const condition = (one.condition || (last?.split(found, 1)[0] ?? "")).slice(0, most.characters);
     // Of failures without end, only the last is kept.
     for (const key of one.event === "failed" ? Object.keys(alerts) : [])
@@ -84,10 +85,11 @@ export function withNews(
       for (const key of Object.keys(alerts)) if (subjectOf(key) === subject) delete alerts[key];
       delete owners[subject];
     }
+    restored = restored?.filter((key) => key !== one.key && key in alerts);
     told.push(queued({ ...one, key: subject, condition }, teller));
   }
   const outbox = bounded([...before.outbox, ...told], teller);
-  return { ledger: { alerts, owners, outbox }, told };
+  return { ledger: { alerts, owners, outbox, ...(restored && { restored }) }, told };
 }
 
 function queued(news: News, { channels, nowMs }: Teller): Queued {

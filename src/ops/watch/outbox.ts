@@ -54,14 +54,14 @@ export class Outbox {
   }
 
   /**
-   * Takes in the swarm's record. One with an older heartbeat of this watcher has come from a backup, and gets the open alerts back:
+   * Takes in the swarm's record. One that has counted fewer alerts than the last has come from a backup, and gets the open alerts back:
    * otherwise their ends would never be sent.
    */
   async follow(manager: ManagerApi, record: SharedRecord, signal: AbortSignal): Promise<SharedRecord> {
-    const { alerts, owners } = this.#last ?? record;
-    const beatOf = ({ watchers }: SharedRecord): number => watchers[this.#id]?.atMs ?? 0;
-    const isRestored = beatOf(record) < beatOf(this.#last ?? record);
-    this.#last = isRestored ? await updateRecord(manager, () => ({ alerts, owners }), signal) : record;
+    const { alerts, owners, restored, alertCount = 0 } = this.#last ?? record;
+    const isOlder = (other: SharedRecord): boolean => (other.alertCount ?? 0) < alertCount;
+    const known = { alerts, owners, restored, alertCount };
+    this.#last = isOlder(record) ? await updateRecord(manager, (now) => (isOlder(now) ? known : {}), signal) : record;
     return this.#last;
   }
 
@@ -77,7 +77,8 @@ export class Outbox {
       const { news = [], ...rest } = change(before);
       const noted = withNews(before, news, this.#teller(context));
       told = noted.told;
-      return { ...rest, ...noted.ledger };
+      const alertCount = (before.alertCount ?? 0) + told.length;
+      return { ...rest, ...noted.ledger, ...(told.length > 0 && { alertCount }) };
     };
     this.#last = await updateRecord(manager, withTold, signal);
     this.#report(told);
