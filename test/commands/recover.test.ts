@@ -312,6 +312,24 @@ it.each([
   expect(votes(world)).toEqual([["mg1", "mg2", "mg3"]]);
 });
 
+it("fails if a service that ran under a silent engine runs no task after that engine's restart", async () => {
+  await using world = await opened();
+  const task = { on: "mg2", service: "web" };
+  world.change(() => ({ tasks: [task] }));
+  make(world, "mg2", { isEngineOff: true });
+  await world.wait(1000);
+  let isBroken = false;
+  world.watch(() => {
+    if (isBroken || world.world().machines["mg2"].isEngineOff) return;
+    isBroken = true;
+    world.change(() => ({ tasks: [{ ...task, isBroken }] }));
+  });
+  const { failures } = await recover(world);
+  expect(failures.map(({ error }) => error.message)).toEqual([
+    expect.stringContaining("web ran before, but runs no task"),
+  ]);
+});
+
 it.each([
   { looks: 5, kind: "partial" },
   { looks: 25, kind: "done" },

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { openCluster } from "../../src/index.ts";
 import { must, patiently } from "../support/database.ts";
 import { openRig, type Rig, runShell } from "../support/rig.ts";
+import { image, importImage } from "../support/watched-rig.ts";
 
 let rig: Rig;
 beforeAll(async () => {
@@ -57,4 +58,20 @@ it("a manager that was removed while it was paused is named so, and the printed 
   const { code, output } = await runShell(`${rig.state}/../..`, found.fix, ["--yes"]);
   expect(code, output).toBe(0);
   await must(rig, "status --check");
+});
+
+it("recover fails for the service that ran under the paused engine of the only manager, and cannot start anew", async () => {
+  await using alone = await openRig("paused-alone", "groups:\n  managers: { role: manager, machines: mg1 }\n");
+  await must(alone, "up --yes");
+  const mg1 = await alone.machine("mg1");
+  const create = "docker service create -d --no-resolve-image --stop-grace-period 1s";
+  await mg1.script(`${importImage}; mkdir /srv/once
+${create} --name once --mount type=bind,src=/srv/once,dst=/once ${image} /bin/sleep 1d
+${create} --name never --constraint node.role==worker ${image} /bin/sleep 1d
+until docker service ps once | grep -q 'Running  *Running'; do sleep 0.5; done
+rmdir /srv/once; kill -STOP $(pidof dockerd)`);
+  const { code, stderr } = await alone.belt("recover", "--yes", "--verify", "40s", "--steady", "0");
+  expect(code, stderr).toBe(3);
+  expect(stderr).toContain("once ran before, but runs no task now");
+  expect(stderr).not.toContain("never ran before");
 });

@@ -1,16 +1,29 @@
-import { type LiveCluster, reach } from "../../core/context.ts";
+import { answerDeadlineMs, type LiveCluster } from "../../core/context.ts";
 import { maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
+import { mustRunScript, type Script } from "../../core/hosts/steps/script.ts";
+import { findRoot } from "../../core/hosts/swarm-state.ts";
 import { machinesIn } from "../../core/observe/observed.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
+import type { Machine } from "../../providers/provider.ts";
 import type { Judged } from "../../swarm/tasks/judge.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { Found } from "./find-recovery.ts";
 
+/** A process names its container in its control group, and the container's record names the service. */
+const script: Script = {
+  title: "list the services that have processes",
+  readOnly: true,
+  text: `${findRoot}
+cd "$root/containers" 2>/dev/null || return 0
+grep -hsoE '[0-9a-f]{64}' /proc/[0-9]*/cgroup | sort -u | sed 's|$|/config.v2.json|' |
+  xargs -r grep -hsoE '"com.docker.swarm.service.id":"[^"]+"' | cut -d '"' -f 4 | while read -r id; do say service "$id"; done`,
+};
+
 /**
- * The ids of the services that have a running container before a recovery. Tasks run on without a manager, so the engines are asked:
- * those of machines that the recovery leaves alone, and only as many as answer soon.
+ * The ids of the services that have a running container before a recovery. Containers run on without a manager, and under an engine
+ * that hangs, so the kernels are asked: as many as answer soon.
  */
 export async function runningServices(
   context: LiveCluster,
@@ -20,23 +33,16 @@ export async function runningServices(
 ): Promise<ReadonlySet<string>> {
   const ids = new Set<string>();
   if (recovery.steps.length === 0) return ids;
-  const unwell = new Set([
-    ...givenUp,
-    ...recovery.steps.flatMap(({ action, name }) => (action === "lead" ? [] : name)),
-  ]);
   const machines = [...machinesIn(observed).values()].filter(
-    ({ name, state }) => state.kind === "running" && !unwell.has(name),
+    ({ name, state }) => state.kind === "running" && !givenUp.has(name),
   );
-  const deadline = { ms: readingDeadlineMs, what: "not all engines listed their containers" };
+  const ask = async (machine: Machine, inner: AbortSignal): Promise<void> => {
+    const connection = await context.sessions.connect(machine, answerDeadlineMs, inner);
+    for (const id of (await mustRunScript(connection, script, inner)).get("service") ?? []) ids.add(id);
+  };
+  const deadline = { ms: readingDeadlineMs, what: "not all machines listed their containers" };
   await withDeadline(deadline, context.deps.clock, signal, (inner) =>
-    mapBounded(machines, maxQueriesAtOnce, async (machine) => {
-      inner.throwIfAborted();
-      const { engine } = await reach(context, machine, inner);
-      for (const { isRunning, labels } of await engine.storage.containers(inner)) {
-        const id = labels["com.docker.swarm.service.id"];
-        if (isRunning && id !== undefined) ids.add(id);
-      }
-    }),
+    mapBounded(machines, maxQueriesAtOnce, (machine) => ask(machine, inner).catch(() => inner.throwIfAborted())),
   ).catch(() => signal.throwIfAborted());
   return ids;
 }
