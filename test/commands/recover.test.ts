@@ -313,14 +313,16 @@ it.each([
 });
 
 it("fails if a service that ran under a silent engine runs no task after that engine's restart", async () => {
-  await using world = await opened();
-  const task = { on: "mg2", service: "web" };
+  // With no other manager, nobody moves the task.
+  await using world = await openInWorld(groupsOf("mg1", "node1"), { hasPower: true });
+  await world.up();
+  const task = { on: "mg1", service: "web" };
   world.change(() => ({ tasks: [task] }));
-  make(world, "mg2", { isEngineOff: true });
+  make(world, "mg1", { isEngineOff: true });
   await world.wait(1000);
   let isBroken = false;
   world.watch(() => {
-    if (isBroken || world.world().machines["mg2"].isEngineOff) return;
+    if (isBroken || world.world().machines["mg1"].isEngineOff) return;
     isBroken = true;
     world.change(() => ({ tasks: [{ ...task, isBroken }] }));
   });
