@@ -1,5 +1,5 @@
 import path from "node:path";
-import { expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import type { Machine } from "../../src/providers/provider.ts";
 import type { BeltEvent } from "../../src/state/events.ts";
 import { clusterFolder } from "../../src/state/home/home.ts";
@@ -9,6 +9,7 @@ import type { Store } from "../../src/state/store.ts";
 import { systemClock } from "../../src/util/async/clock.ts";
 import { groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
 import { memoryStore } from "../support/memory-store.ts";
+import { withSwarm } from "../support/swarm/state.ts";
 import { mustHave } from "../support/world/host.ts";
 import { powerIn } from "../support/world/power.ts";
 import type { World } from "../support/world/state.ts";
@@ -319,7 +320,7 @@ it("fails if a service that ran under a silent engine runs no task after that en
   const task = { on: "mg1", service: "web" };
   world.change(() => ({ tasks: [task] }));
   make(world, "mg1", { isEngineOff: true });
-  await world.wait(1000);
+  await world.wait(60_000);
   let isBroken = false;
   world.watch(() => {
     if (isBroken || world.world().machines["mg1"].isEngineOff) return;
@@ -332,10 +333,7 @@ it("fails if a service that ran under a silent engine runs no task after that en
   ]);
 });
 
-it.each([
-  { looks: 5, kind: "partial" },
-  { looks: 25, kind: "done" },
-])("ends as $kind if a service loses its task at look $looks of the last minute", async ({ looks, kind }) => {
+it.each([5, 29])("fails if a service loses its task at look %i of the last minute", async (looks) => {
   await using world = await opened();
   const task = { on: "node1", service: "web" };
   world.change(() => ({ tasks: [task] }));
@@ -350,8 +348,57 @@ it.each([
     return { signal, [Symbol.dispose]: () => {} };
   };
   const outcome = await world.with((cluster) => cluster.recover({ givenUp: [], ...watching, onComplete }, signal));
-  expect(outcome.kind).toBe(kind);
+  expect(outcome.kind).toBe("partial");
   expect(JSON.stringify(world.events)).toContain("service web: 0 of 1 tasks run");
+});
+
+describe("a service that crashes after the only manager's engine was restarted", () => {
+  /** Its tasks exit after `runMs`. The engine falls silent `silentAtMs` after they have begun to, or else before. */
+  async function recovered(runMs, silentAtMs) {
+    await using world = await openInWorld(groupsOf("mg1"), { hasPower: true });
+    await world.up();
+    world.change(() => ({ tasks: [{ on: "mg1", service: "web" }] }));
+    await world.wait(60_000);
+    const pass = async (ms) => {
+      await world.wait(ms);
+      world.change(() => ({ nowMs: world.now() }));
+    };
+    const behaviors = [{ serviceId: "id-web", crash: "task: non-zero exit (1)", runMs }];
+    const crash = () => world.change((now) => withSwarm(now, Object.keys(now.swarms)[0], { behaviors }));
+    if (silentAtMs !== undefined) {
+      crash();
+      await pass(silentAtMs);
+    }
+    make(world, "mg1", { isEngineOff: true });
+    world.watch(() => {
+      if (world.world().machines["mg1"].isEngineOff) return;
+      world.watch(() => {});
+      crash();
+    });
+    const { failures } = await recover(world);
+    return { errors: failures.map(({ error }) => error.message), events: JSON.stringify(world.events) };
+  }
+
+  it.each([1000, 2000, 3000, 4000])("fails the recovery if it had been up, and now lasts %i ms", async (runMs) => {
+    const { errors } = await recovered(runMs);
+    expect(errors).toEqual([expect.stringMatching(/web ran before, but .* now: task: non-zero exit \(1\)$/)]);
+  });
+
+  it("is named if its tasks last long enough to count as working", async () => {
+    const { errors, events } = await recovered(12_000);
+    expect(errors).toEqual([]);
+    expect(events).toMatch(/service web( runs now, but is in a crash loop|: 0 of 1 tasks run)/);
+  });
+
+  it.each([
+    [3000, 24_000],
+    [3000, 27_000],
+    [3000, 30_000],
+    [20_000, 40_000],
+    [20_000, 48_000],
+  ])("does not fail it if it was crashing every %i ms already, since %i ms", async (runMs, silentAtMs) => {
+    expect((await recovered(runMs, silentAtMs)).errors).toEqual([]);
+  });
 });
 
 it("leads the workers to the survivor before it starts alone, so that none finds a lost manager, and ends that", async () => {

@@ -108,10 +108,12 @@ describe("a moved task that exits after a second", () => {
 it.for([
   ["fails an upgrade if its successor crashes", "upgrade", ["node1"], "change.harmful", false],
   ["passes an upgrade if its successor runs", "upgrade", [], undefined, false],
-  ["is named as lost after the restart that repairs the node", "restart", ["node1"], undefined, true],
+  ["fails the restart that repairs the node if its successor crashes", "restart", ["node1"], "change.harmful", false],
+  ["is only named after that restart if it had not proven itself", "restart", ["node1"], undefined, true],
   ["is not named after a restart if its successor runs", "restart", [], undefined, false],
 ])("a task that ran on while its node was down %s", async ([_, command, crashesOn, code, isNamed]) => {
   await using world = await open(undefined, {}, groupsOf("mg1", "node1"));
+  if (isNamed) world.monitor(120);
   world.changeSwarm({ missed: [world.node("node1").id] });
   await world.wait(30_000);
   world.watch(() => {
@@ -127,6 +129,17 @@ it.for([
   expect(world.node("node1").status).toBe("ready");
   expect(/api may have served on node1 until this command/.test(world.notes()), world.notes()).toBe(isNamed);
   expect(world.notes()).not.toContain("already lacked");
+});
+
+it("fails the restart of a down node that had the last good task, although its successors were crashing before", async () => {
+  await using world = await open(undefined, {}, groupsOf("mg1", "node[1:2]"));
+  world.changeSwarm({ missed: [world.node("node1").id] });
+  world.crash("api", ["node1", "node2"]);
+  // Between two crashes.
+  do await world.pass(31_000);
+  while (world.swarm().tasks.filter(({ state }) => state === "running").length > 1);
+  const error = await errorOf(world.restart(["node1"]));
+  expect(error?.message).toMatch(/^after belt restart changed node1, .*api/);
 });
 
 it("watches a task for its update_config.monitor", async () => {

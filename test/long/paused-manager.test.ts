@@ -60,18 +60,40 @@ it("a manager that was removed while it was paused is named so, and the printed 
   await must(rig, "status --check");
 });
 
-it("recover fails for the service that ran under the paused engine of the only manager, and cannot start anew", async () => {
+it("recover fails for the services that ran under the paused engine of the only manager, and cannot start anew", async () => {
   await using alone = await openRig("paused-alone", "groups:\n  managers: { role: manager, machines: mg1 }\n");
   await must(alone, "up --yes");
   const mg1 = await alone.machine("mg1");
   const create = "docker service create -d --no-resolve-image --stop-grace-period 1s";
   await mg1.script(`${importImage}; mkdir /srv/once
 ${create} --name once --mount type=bind,src=/srv/once,dst=/once ${image} /bin/sleep 1d
+${create} --name loops --mount type=bind,src=/srv,dst=/srv --mount type=bind,src=/bin/sh,dst=/bin/sh \\
+  --restart-delay 1s ${image} /bin/sh -c 'test -e /srv/once && exec sleep 1d; sleep 3; exit 1'
+${create} --name fine ${image} /bin/sleep 1d
 ${create} --name never --constraint node.role==worker ${image} /bin/sleep 1d
-until docker service ps once | grep -q 'Running  *Running'; do sleep 0.5; done
+for name in once loops fine; do until docker service ps $name | grep -q 'Running  *Running'; do sleep 0.5; done; done
+sleep 10
 rmdir /srv/once; kill -STOP $(pidof dockerd)`);
   const { code, stderr } = await alone.belt("recover", "--yes", "--verify", "40s", "--steady", "0");
   expect(code, stderr).toBe(3);
   expect(stderr).toContain("once ran before, but runs no task now");
-  expect(stderr).not.toContain("never ran before");
+  expect(stderr).toMatch(/loops ran before, but .*non-zero exit \(1\)/);
+  expect(stderr).not.toMatch(/(never|fine) ran before/);
+});
+
+it("restart fails for the service that ran under a worker's paused engine, and cannot start anew", async () => {
+  const groups =
+    "groups:\n  managers: { role: manager, machines: mg1 }\n  workers: { role: worker, machines: node1 }\n";
+  await using pair = await openRig("paused-worker", groups);
+  await must(pair, "up --yes");
+  const [mg1, node1] = [await pair.machine("mg1"), await pair.machine("node1")];
+  await node1.script(`${importImage}; mkdir /srv/once`);
+  await mg1.script(`docker service create -d --no-resolve-image --name once --constraint node.role==worker \\
+  --stop-grace-period 1s --mount type=bind,src=/srv/once,dst=/once ${image} /bin/sleep 1d
+until docker service ps once | grep -q 'Running  *Running'; do sleep 0.5; done`);
+  await node1.script("rmdir /srv/once; kill -STOP $(pidof dockerd); sleep 36");
+  await mg1.script("until docker node ls | grep -q Down; do sleep 0.5; done");
+  const { code, stderr } = await pair.belt("restart", "node1", "--yes");
+  expect(code, stderr).not.toBe(0);
+  expect(stderr).toContain("after belt restart changed node1, once runs 0 of 1 tasks");
 });

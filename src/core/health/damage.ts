@@ -33,6 +33,8 @@ export interface Comparison {
 export class Changes {
   /** The nodes' machines that a rollout gave new settings or packages. A restart or an undo is not such a change. */
   readonly rolledOut = new Set<string>();
+  /** The tasks that the swarm had written off, and that had long been running when the command came to their machine, by id. */
+  readonly stillServed = new Set<string>();
   readonly #operations = new Map<string, Set<Operation>>();
 
   add({ operation, on }: Pick<OpenIntent, "on" | "operation">): void {

@@ -70,6 +70,6 @@ export async function takePicture(
 }
 
 /** Why a picture has nothing of the swarm's services; `undefined` if it has them. */
-export function whyUnseen({ observed, services }: Picture): string | undefined {
+export function whyUnseen({ observed, services }: Pick<Picture, "observed" | "services">): string | undefined {
   return observed.nodes ? services.error : (observed.swarmError ?? "no manager answers");
 }

@@ -82,7 +82,7 @@ export class ServiceWatch {
     const loss = this.#loss(judged, ignored, look);
     if (!loss) return undefined;
     const { damage, lost } = loss;
-    if (damage.excuse || this.#isOwed(id)) return damage;
+    if (damage.excuse || this.#isOwed(id) || lost.some((task) => look.changes.stillServed.has(task.id))) return damage;
     const lone = this.#followCrashes(judged, lost, look);
     if (judged.state === "unplaced" || !(lone || this.#ownFaults.has(id)))
       return { ...damage, excuse: this.#excuse(judged, lost, look) };
@@ -142,7 +142,7 @@ export class ServiceWatch {
   }
 
   /**
-   * The tasks that the swarm had written off with their node and could not replace. Under a frozen engine, they serve until a rollout
+   * The tasks that the swarm had written off with their node and could not replace. Under a frozen engine, they serve until a command
    * restarts it. A step cannot judge them: in its picture, failures on nodes that were changed earlier look like the service's own.
    */
   #stranded(
@@ -151,9 +151,13 @@ export class ServiceWatch {
   ): readonly TaskDetails[] {
     const earlier = this.#before.get(id);
     const fitsNowhere = state === "unplaced" && !isOverlooked;
-    if (isStep || fitsNowhere || !earlier || earlier.state === "stuck" || earlier.running >= desired) return [];
+    if (isStep || fitsNowhere || !earlier || earlier.running >= desired) return [];
     const byMachine = writtenOff(before.observed, before.services.tasks.get(id));
-    return [...byMachine].flatMap(([machine, tasks]) => (changes.rolledOut.has(machine) ? tasks : []));
+    return [...byMachine].flatMap(([machine, tasks]) =>
+      changes.rolledOut.has(machine) && earlier.state !== "stuck"
+        ? tasks
+        : tasks.filter((task) => changes.stillServed.has(task.id)),
+    );
   }
 
   /** Whether it has lacked tasks since an earlier change. */
@@ -213,7 +217,7 @@ export class ServiceWatch {
 }
 
 /** Tells the tasks that run and are meant to. */
-function upIn({ observed: { nodes = [] } }: Picture): (task: TaskDetails) => boolean {
+export function upIn({ observed: { nodes = [] } }: Pick<Picture, "observed">): (task: TaskDetails) => boolean {
   const alive = new Set(nodes.flatMap(({ id, status }) => (status === "down" ? [] : id)));
   return ({ state, isEnding, nodeId }) => state === "running" && !isEnding && alive.has(nodeId);
 }

@@ -1,6 +1,6 @@
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { crashLoopsOf } from "../../swarm/tasks/crash-loop.ts";
+import { longestLoop, loopText } from "../../swarm/tasks/crash-loop.ts";
 import type { Ending } from "../../swarm/tasks/endings.ts";
 import { hasEnded, type Obstacle, type TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { isShort, type Judged, unclearText, whyOverrun } from "../../swarm/tasks/judge.ts";
@@ -77,9 +77,6 @@ export async function servicesStatus(
   }
 }
 
-/** From how many failures in a row on a replica is reported to be in a crash loop. */
-const loopFailures = 3;
-
 /** What is wrong with the services. Only a crash loop, or a task that does not start, takes more requests. */
 export async function serviceFindings(
   context: SwarmContext,
@@ -93,20 +90,16 @@ export async function serviceFindings(
   const obstacles =
     unwell.length > 0 ? await obstaclesByService(context, { observed, unwell, tasks, nowMs }, signal) : undefined;
   const findingsFor = (one: Judged) => findingsOf(one, observed, obstacles?.get(one.service.id));
-  // A task that ends with 0 and is started again is how many run a periodic job.
-  const loops = judged.map(
-    (one) =>
-      crashLoopsOf(one, tasks.get(one.service.id) ?? [], nowMs)[0]?.filter(({ state }) => state === "failed") ?? [],
-  );
-  if (loops.every(({ length }) => length < loopFailures)) return judged.flatMap(findingsFor);
+  const loops = judged.map((one) => longestLoop(one, tasks.get(one.service.id) ?? [], nowMs));
+  if (loops.every(({ length }) => length === 0)) return judged.flatMap(findingsFor);
   const changeBefore = await (await import("./last-change.ts")).lastChanges(context, observed, signal);
   return judged.flatMap((one, index) => {
-    const [{ name, goal }, loop = [], found] = [one.service, loops[index], findingsFor(one)];
-    if (!loop[0] || loop.length < loopFailures || goal.isJob || found[0]?.cause) return found;
+    const [{ name }, loop = [], found] = [one.service, loops[index], findingsFor(one)];
+    if (!loop[0] || found[0]?.cause) return found;
     const change = changeBefore(name, loop[0]);
     const since = change === undefined ? "" : `; belt's last change before that: ${visibleLine(change)}`;
     if (found[0]) return { ...found[0], message: `${found[0].message}; it is in a crash loop${since}` };
-    const message = visibleLine(`service ${name} runs now, but is in a crash loop: ${loop.at(-1)?.error}`) + since;
+    const message = loopText(name, loop) + since;
     // The same fix as while it is down, by which a watcher knows its alert.
     return warning("services.crash-loop", name, message, belt("docker service ps --no-trunc", name));
   });

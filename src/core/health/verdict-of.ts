@@ -30,7 +30,7 @@ export function openVerdict(
   journal.beforeIntent = async (intent) => {
     if (harmless.has(intent.operation)) return;
     verdict = await load();
-    if (!isUnjudged && !signal.aborted) await verdict.begin(signal);
+    if (!isUnjudged && !signal.aborted) await verdict.approach(intent, signal);
     verdict.changes.add(intent);
   };
   return {

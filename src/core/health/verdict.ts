@@ -1,3 +1,4 @@
+import type { OpenIntent } from "../../state/journal/state.ts";
 import { steadyMs } from "../../swarm/tasks/crash-loop.ts";
 import { isShort, type Judged } from "../../swarm/tasks/judge.ts";
 import { serviceNames } from "../../swarm/tasks/service-names.ts";
@@ -6,8 +7,10 @@ import { BeltError, messageOf } from "../../util/errors.ts";
 import { belt } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { emit, type LiveCluster, machinesByName } from "../context.ts";
+import { runningTasks } from "../observe/running-tasks.ts";
 import { Changes, type Damage, damageText, isBroken } from "./damage.ts";
 import { evictedFromData } from "./data.ts";
+import { lastingMs } from "./own-crashes.ts";
 import type { Picture, PictureContext } from "./picture.ts";
 import { PictureSource } from "./picture-source.ts";
 import { awaitRecovery, graceMs, type Judgement, type Recovery } from "./recovery.ts";
@@ -41,6 +44,25 @@ export class ChangeVerdict {
     const { lock, spec } = this.#context;
     this.#before ??= lock.hasManager || spec.balancer || spec.dns ? this.#first(signal) : Promise.resolve(undefined);
     await this.#before;
+  }
+
+  /** Before a machine is first disturbed, asks it whether the tasks that the swarm has written off there, and still lacks, are running. */
+  async approach({ on, operation }: Pick<OpenIntent, "on" | "operation">, signal: AbortSignal): Promise<void> {
+    await this.begin(signal);
+    const before = await this.#before;
+    if (!before || operation === "update" || this.changes.hasDisturbed(on)) return;
+    const { observed, services } = before;
+    const view = observed.machines.find(({ name }) => name === on);
+    if (!view?.machine || view.node?.status !== "down") return;
+    const leastMs = new Map(
+      services.judged.filter(isShort).flatMap(({ service: { id, goal } }) => {
+        const tasks = writtenOff(observed, services.tasks.get(id)).get(on) ?? [];
+        return tasks.map((task) => [task.id, lastingMs(goal, 0)] as const);
+      }),
+    );
+    if (leastMs.size === 0) return;
+    for (const { id, upMs } of await runningTasks(this.#context, [view.machine], signal))
+      if (upMs >= (leastMs.get(id) ?? Number.POSITIVE_INFINITY)) this.changes.stillServed.add(id);
   }
 
   async #first(signal: AbortSignal): Promise<Picture> {

@@ -30,7 +30,7 @@ import { readMembership } from "./inspect.ts";
 import { actionsOf, needsEngineRestart, type RecoveryStep } from "./plan.ts";
 import { rebuildSwarm, type Work, wipeSwarmState } from "./rebuild.ts";
 import { desiredManagers } from "./repair.ts";
-import { runningServices, stoppedError } from "./running-services.ts";
+import { harmSince, tasksBefore } from "./running-services.ts";
 import { keptNow, probeManager, type Watching, watchSwarm } from "./watch-swarm.ts";
 
 /** What the user asked for and agreed to. */
@@ -62,7 +62,7 @@ export async function recover(context: ClusterContext, options: RecoverOptions, 
   if (move?.lead)
     claimed.push(move.lead.machine, ...move.followers.flatMap((one) => (one.isManager ? one.machine : [])));
   await using _ = await claimMachines(context, claimed, signal); // none if a leader is there, and with it the lock
-  const ran = await runningServices(context, found, givenUp, signal);
+  const ran = await tasksBefore(context, found, givenUp, signal);
   const work: Work = { context, results, recovery, managers };
   let kept: readonly StoredObject[] | undefined;
   let releaseWorkers: (() => Promise<unknown>) | undefined;
@@ -88,7 +88,8 @@ export async function recover(context: ClusterContext, options: RecoverOptions, 
   }
   if (results.failures.length === 0 && results.changed) await undrain(context, undefined, signal);
   const watch = { ...options, results, givenUp, kept };
-  const stopped = results.failures.length === 0 ? await watchSwarm(context, watch, signal) : [];
+  if (results.failures.length === 0) await watchSwarm(context, watch, signal);
+  let harm: BeltError | undefined;
   if (results.failures.length === 0) {
     await releaseWorkers?.();
     await closeWhatIsDone(context, givenUp);
@@ -98,14 +99,14 @@ export async function recover(context: ClusterContext, options: RecoverOptions, 
       managers.find(({ name }) => recovery.steps.some((step) => step.action === "lead" && step.name === name)) ??
       {};
     if (machine) await probeManager(context, { machine, results }, signal); // last: the swarm is back either way
+    harm = await harmSince(context, ran, signal);
   }
   await diagnoseFailures(context, results, signal);
   const failed = new Set(results.failures.map(({ machine }) => machine));
   const machines = [...(await machinesByName(context, signal)).values()].filter(({ name }) => !failed.has(name));
-  const harmed = stopped.filter(({ service }) => ran.has(service.id));
   const [first] = desiredManagers(context.spec, givenUp);
-  const next = harmed.length > 0 && failed.size === 0 ? "belt status" : resumeCommand(options.givenUp);
-  if (first && harmed.length > 0) results.report(first.name, "verify", stoppedError(harmed));
+  const next = harm && failed.size === 0 ? "belt status" : resumeCommand(options.givenUp);
+  if (first && harm) results.report(first.name, "verify", harm);
   return conclude(context, results, machines, next);
 }
 

@@ -10,7 +10,8 @@ import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { StoredObject } from "../../swarm/engine.ts";
 import { isTransient, noManager } from "../../swarm/managers.ts";
-import { isShort, type Judged, unclearText } from "../../swarm/tasks/judge.ts";
+import { longestLoop, loopText } from "../../swarm/tasks/crash-loop.ts";
+import { isShort, unclearText } from "../../swarm/tasks/judge.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import { findingLine } from "../../util/finding.ts";
 import { unlockManager } from "../membership/unlock-swarm.ts";
@@ -38,24 +39,19 @@ export interface Watch extends Watching {
 }
 
 const pollMs = 2000;
-/** A service that keeps crashing is without a task now and then, but not for this long. */
-const stoppedAfterMs = 20_000;
 
 /**
  * Watches a swarm until it is complete: every manager of the file has a vote and its machine's address, every running machine's node
  * is ready, and every service has its tasks. If anything was changed, it must also stay so for a while. A failure goes to the results.
  * Missing tasks, secrets and configs, nodes outside of the routing mesh, and managers that the file does not have, are only reported:
  * another try would not help.
- *
- * @returns the services that run no task at the end, unless they still ran one just before.
  */
-export async function watchSwarm(context: LiveCluster, watch: Watch, signal: AbortSignal): Promise<readonly Judged[]> {
+export async function watchSwarm(context: LiveCluster, watch: Watch, signal: AbortSignal): Promise<void> {
   const [first] = desiredManagers(context.spec, watch.givenUp);
-  if (!first) return [];
-  const result = await watch.results
+  if (!first) return;
+  await watch.results
     .phase(first.name, "verify", () => untilSteady(context, watch, signal))
     .catch(() => signal.throwIfAborted());
-  return result?.stopped ?? [];
 }
 
 /** Checks what "ready" does not tell of the manager that the swarm was started from: containers, and overlay networks. A failure goes to the results. */
@@ -77,11 +73,7 @@ export async function probeManager(
   await results.phase(machine.name, "verify", probe).catch(() => signal.throwIfAborted());
 }
 
-async function untilSteady(
-  context: LiveCluster,
-  watch: Watch,
-  signal: AbortSignal,
-): Promise<PhaseResult & Pick<Check, "stopped">> {
+async function untilSteady(context: LiveCluster, watch: Watch, signal: AbortSignal): Promise<PhaseResult> {
   const { clock } = context.deps;
   const { changed } = watch.results;
   const end = clock.elapsed() + watch.verifyMs;
@@ -90,7 +82,7 @@ async function untilSteady(
   const ofMesh = seen.observed ? await meshFindings(context, seen.observed, [], signal) : [];
   for (const message of [...seen.notes, ...ofMesh.map(findingLine)]) emit(context, { event: "note", message });
   if (watch.kept) await reportLost(context, watch.kept, signal);
-  return { effect: "unchanged", detail: "all nodes are ready", stopped: seen.stopped };
+  return { effect: "unchanged", detail: "all nodes are ready" };
 }
 
 /** Polls until nothing is wrong. @throws BeltError `swarm.unverified` at the end of the time. */
@@ -125,29 +117,20 @@ async function staysComplete(context: LiveCluster, watch: Watch, first: Check, o
   const signal = watching ? AbortSignal.any([outer, watching.signal]) : outer;
   let [seen, since] = [first, clock.elapsed()];
   const end = since + watch.verifyMs + watch.steadyMs;
-  /** When each service lost its last task, if that was during this watch. */
-  const stoppedAtMs = new Map<string, number>();
-  const see = (next: Check): void => {
-    const known = new Set(seen.stopped.map(({ service }) => service.id));
-    for (const { service } of next.stopped) if (!known.has(service.id)) stoppedAtMs.set(service.id, clock.elapsed());
-    seen = next;
-  };
   try {
     while (clock.elapsed() - since < watch.steadyMs) {
       await clock.sleep(pollMs, signal);
       const next = await untilComplete(context, watch, { end, waitsForTasks: false }, signal);
       if (next.state !== seen.state) since = clock.elapsed();
       if (since + watch.steadyMs > end) throw unverified("the nodes' states keep changing");
-      see(next);
+      seen = next;
     }
   } catch (error) {
     outer.throwIfAborted();
     if (!watching?.signal.aborted) throw error;
-    see(await untilComplete(context, watch, { end: clock.elapsed(), waitsForTasks: false }, outer));
+    seen = await untilComplete(context, watch, { end: clock.elapsed(), waitsForTasks: false }, outer);
   }
-  const isLasting = ({ service }: Judged): boolean =>
-    clock.elapsed() - (stoppedAtMs.get(service.id) ?? Number.NEGATIVE_INFINITY) >= stoppedAfterMs;
-  return { ...seen, stopped: seen.stopped.filter(isLasting) };
+  return seen;
 }
 
 function unverified(message: string): BeltError {
@@ -176,12 +159,10 @@ interface Check {
   /** Absent if no manager answered. */
   readonly observed?: Observed;
   readonly faults: readonly string[];
-  /** What another check would not change: services without all of their tasks, and managers that differ from the file. */
+  /** What another check would not change: services that lack tasks or keep crashing, and managers that differ from the file. */
   readonly notes: readonly string[];
   /** The names of the services whose missing tasks the swarm may still start. */
   readonly short: readonly string[];
-  /** The services that lack tasks and run none. */
-  readonly stopped: readonly Judged[];
   /** The same text as long as nothing changes. */
   readonly state: string;
 }
@@ -199,6 +180,8 @@ async function check(context: LiveCluster, givenUp: ReadonlySet<string>, signal:
     const work = { ...(await readEvidence(engine, signal)), machines: () => observed };
     const judged = await judgeServices(context, work, signal);
     const short = judged.filter((one) => isShort(one) && !one.service.goal.awaits);
+    const tasks = Map.groupBy(work.tasks, ({ serviceId }) => serviceId);
+    const nowMs = observed.leaderNowMs ?? context.deps.clock.now();
     const nodes = (observed.nodes ?? []).map(({ id, status, manager }) => `${id} ${status} ${manager?.reachability}`);
     const faults = faultsAfter(context.spec, observed, givenUp);
     return {
@@ -207,18 +190,21 @@ async function check(context: LiveCluster, givenUp: ReadonlySet<string>, signal:
       notes: [
         ...demotedManagers(context.spec, new Map(observed.machines.map((view) => [view.name, view]))),
         ...short.map(({ service, ready, desired }) => `service ${service.name}: ${ready} of ${desired} tasks run`),
+        ...judged.flatMap((one) => {
+          const loop = isShort(one) ? [] : longestLoop(one, tasks.get(one.service.id) ?? [], nowMs);
+          return loop.length > 0 ? loopText(one.service.name, loop) : [];
+        }),
         ...judged.flatMap(({ service, unclear }) => (unclear.length > 0 ? unclearText(service.name) : [])),
         ...extraManagers(context.spec, observed).map(
           (name) => `${name} is a manager, but not in the cluster file: see what belt up would do with belt plan`,
         ),
       ],
       short: short.flatMap(({ service, down }) => (down.length > 0 || service.waitsFor ? [] : service.name)),
-      stopped: short.filter(({ running, service }) => running === 0 && !service.goal.isJob),
       state: nodes.toSorted().join("\n"),
     };
   } catch (error) {
     if (signal.aborted || !isTransient(error)) throw error;
-    return { faults: [error.message], notes: [], short: [], stopped: [], state: error.message };
+    return { faults: [error.message], notes: [], short: [], state: error.message };
   }
 }
 

@@ -1,5 +1,6 @@
+import { visibleLine } from "../../util/text/visible.ts";
 import type { ServiceGoal, TaskDetails } from "./evidence.ts";
-import { slotOf, type Verdict } from "./judge.ts";
+import { type Judged, slotOf, type Verdict } from "./judge.ts";
 
 /** How long a new task must run before it counts as working, in milliseconds. It is Docker's default for `update_config.monitor`. */
 export const steadyMs = 5000;
@@ -45,4 +46,19 @@ export function crashLoopsOf(
     return periodMs > longestPeriodMs || isOld || hasOutlived ? [] : run;
   });
   return loops.filter((loop) => loop.length > 0).sort((a, b) => b.length - a.length);
+}
+
+/** From how many failures in a row on a replica is reported to be in a crash loop. */
+const loopFailures = 3;
+
+/** The failures of a service's longest crash loop; none if that is too short to report. */
+export function longestLoop(judged: Judged, tasks: readonly TaskDetails[], nowMs: number): readonly TaskDetails[] {
+  // A task that ends with 0 and is started again is how many run a periodic job.
+  const loop = crashLoopsOf(judged, tasks, nowMs)[0]?.filter(({ state }) => state === "failed") ?? [];
+  return loop.length < loopFailures || judged.service.goal.isJob ? [] : loop;
+}
+
+/** What to say of a service in a crash loop while it has its tasks. */
+export function loopText(name: string, loop: readonly TaskDetails[]): string {
+  return visibleLine(`service ${name} runs now, but is in a crash loop: ${loop.at(-1)?.error}`);
 }

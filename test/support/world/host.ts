@@ -22,7 +22,7 @@ import { throwawayEngine, worldEngine } from "./engine.ts";
 import { examinationScript } from "./examination.ts";
 import { acceptedKey, keyScript, loginScript } from "./keys.ts";
 import { type Around, changeWorld, countLook, engines, handled, readWorld, type WorldMachine } from "./state.ts";
-import { containersOn, filesOn, volumesOn } from "./storage.ts";
+import { filesOn, taskRecordsOn, volumesOn } from "./storage.ts";
 import { changeMachine, makeCopy, placeCopy, sendCopy } from "./swarm-copies.ts";
 import { appliedOn, certificatesOn, receive, withCertificateRead } from "./uploads.ts";
 
@@ -173,10 +173,9 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
         ...(local === undefined || local.state === "inactive" ? {} : { in: "yes" }),
         ...(host.restored ? { at: host.restored.at } : {}),
       });
-    case "list the services that have processes": {
-      const running = containersOn(readWorld(folder), name).filter(({ State }) => State === "running");
-      const ids = running.flatMap(({ Labels }) => Labels?.["com.docker.swarm.service.id"] ?? []);
-      return said(folder, title, {}, ids.map((id) => `belt.service=${id}\n`).join(""));
+    case "list the tasks that have processes": {
+      const world = readWorld(folder);
+      return said(folder, title, { now: String(Math.floor(world.nowMs / 1000)) }, taskRecordsOn(world, name));
     }
     case "copy the state of the swarm":
       return makeCopy(folder, name);

@@ -16,6 +16,26 @@ export function containersOn({ tasks, machines }: World, name: string): readonly
   return [...ofTasks, ...(machines[name]?.containers ?? [])];
 }
 
+/** What the script that asks the kernel for tasks prints. Those of a node that only misses its heartbeats run on. */
+export function taskRecordsOn({ swarms }: World, name: string): string {
+  const running = Object.values(swarms).flatMap(({ nodes, tasks = [], missed = [] }) =>
+    tasks.filter(
+      ({ state, isLost, nodeId }) =>
+        state === "running" &&
+        (!isLost || missed.includes(nodeId)) &&
+        nodes.some(({ id, on }) => id === nodeId && on === name),
+    ),
+  );
+  const lines = running.flatMap(({ id, serviceId, sinceMs }) =>
+    [
+      `"StartedAt":"${new Date(sinceMs).toISOString()}"`,
+      `"com.docker.swarm.service.id":"${serviceId}"`,
+      `"com.docker.swarm.task.id":"${id}"`,
+    ].map((found) => `belt.found=container-of-${id}/config.v2.json:${found}\n`),
+  );
+  return lines.join("");
+}
+
 /** A machine's volumes, as its engine lists them. */
 export function volumesOn(world: World, name: string): readonly object[] {
   const ofTasks = mounted(world, name).map((Name) => ({ Name, Driver: "local", Mountpoint: volumePath(Name) }));
