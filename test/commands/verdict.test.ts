@@ -131,15 +131,30 @@ it.for([
   expect(world.notes()).not.toContain("already lacked");
 });
 
-it("fails the restart of a down node that had the last good task, although its successors were crashing before", async () => {
-  await using world = await open(undefined, {}, groupsOf("mg1", "node[1:2]"));
-  world.changeSwarm({ missed: [world.node("node1").id] });
-  world.crash("api", ["node1", "node2"]);
-  // Between two crashes.
-  do await world.pass(31_000);
-  while (world.swarm().tasks.filter(({ state }) => state === "running").length > 1);
-  const error = await errorOf(world.restart(["node1"]));
-  expect(error?.message).toMatch(/^after belt restart changed node1, .*api/);
+describe.for([
+  ["restart", (one) => one.machines.restart(["node1"], {}, signal)],
+  ["rm", (one) => one.machines.remove(["node1"], accepting, signal)],
+])("%s of a down node whose task ran on", ([command, change]) => {
+  const run = (world) => errorOf(world.with(change));
+
+  it("fails if that was the last good task, although its successors were crashing before", async () => {
+    await using world = await open(undefined, {}, groupsOf("mg1", "node[1:2]"));
+    world.changeSwarm({ missed: [world.node("node1").id] });
+    world.crash("api", ["node1", "node2"]);
+    // Between two crashes.
+    do await world.pass(31_000);
+    while (world.swarm().tasks.filter(({ state }) => state === "running").length > 1);
+    expect((await run(world))?.message).toContain(`after belt ${command} changed node1, api runs 0 of 1 tasks`);
+    expect(world.news()).not.toContain("remove node1");
+  });
+
+  it("passes if a successor runs elsewhere", async () => {
+    await using world = await open(undefined, {}, groupsOf("mg1", "node[1:2]"));
+    world.changeSwarm({ missed: [world.node("node1").id] });
+    await world.pass(60_000);
+    expect(await run(world)).toBeUndefined();
+    expect(world.notes()).not.toContain("api");
+  });
 });
 
 it("watches a task for its update_config.monitor", async () => {

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { openCluster } from "../../src/index.ts";
 import { must, patiently } from "../support/database.ts";
 import { openRig, type Rig, runShell } from "../support/rig.ts";
@@ -60,25 +60,41 @@ it("a manager that was removed while it was paused is named so, and the printed 
   await must(rig, "status --check");
 });
 
-it("recover fails for the services that ran under the paused engine of the only manager, and cannot start anew", async () => {
-  await using alone = await openRig("paused-alone", "groups:\n  managers: { role: manager, machines: mg1 }\n");
-  await must(alone, "up --yes");
-  const mg1 = await alone.machine("mg1");
+describe("recover, with the engine of the only manager paused,", () => {
   const create = "docker service create -d --no-resolve-image --stop-grace-period 1s";
-  await mg1.script(`${importImage}; mkdir /srv/once
+  /** Runs the service `once` and others, and takes away what they need to start again. */
+  async function recoverAfter(others, running) {
+    await using alone = await openRig("paused-alone", "groups:\n  managers: { role: manager, machines: mg1 }\n");
+    await must(alone, "up --yes");
+    const mg1 = await alone.machine("mg1");
+    await mg1.script(`${importImage}; mkdir /srv/once
 ${create} --name once --mount type=bind,src=/srv/once,dst=/once ${image} /bin/sleep 1d
-${create} --name loops --mount type=bind,src=/srv,dst=/srv --mount type=bind,src=/bin/sh,dst=/bin/sh \\
+${others}
+for name in once ${running}; do until docker service ps $name | grep -q 'Running  *Running'; do sleep 0.5; done; done
+sleep 11
+rmdir /srv/once; kill -STOP $(pidof dockerd)`);
+    const { code, stderr } = await alone.belt("recover", "--yes", "--verify", "40s", "--steady", "0");
+    expect(code, stderr).toBe(3);
+    return stderr;
+  }
+
+  it("fails for the services that ran, and cannot start anew", async () => {
+    const stderr = await recoverAfter(
+      `${create} --name loops --mount type=bind,src=/srv,dst=/srv --mount type=bind,src=/bin/sh,dst=/bin/sh \\
   --restart-delay 1s ${image} /bin/sh -c 'test -e /srv/once && exec sleep 1d; sleep 3; exit 1'
 ${create} --name fine ${image} /bin/sleep 1d
-${create} --name never --constraint node.role==worker ${image} /bin/sleep 1d
-for name in once loops fine; do until docker service ps $name | grep -q 'Running  *Running'; do sleep 0.5; done; done
-sleep 10
-rmdir /srv/once; kill -STOP $(pidof dockerd)`);
-  const { code, stderr } = await alone.belt("recover", "--yes", "--verify", "40s", "--steady", "0");
-  expect(code, stderr).toBe(3);
-  expect(stderr).toContain("once ran before, but runs no task now");
-  expect(stderr).toMatch(/loops ran before, but .*non-zero exit \(1\)/);
-  expect(stderr).not.toMatch(/(never|fine) ran before/);
+${create} --name never --constraint node.role==worker ${image} /bin/sleep 1d`,
+      "loops fine",
+    );
+    expect(stderr).toContain("once ran before, but runs no task now");
+    expect(stderr).toMatch(/loops ran before, but .*non-zero exit \(1\)/);
+    expect(stderr).not.toMatch(/(never|fine) ran before/);
+  });
+
+  // Nothing else keeps it waiting until the swarm has learnt of the old task's end.
+  it("fails for such a service alone", async () => {
+    expect(await recoverAfter("", "")).toContain("once ran before, but runs no task now");
+  });
 });
 
 it("restart fails for the service that ran under a worker's paused engine, and cannot start anew", async () => {
