@@ -118,6 +118,7 @@ export function describeFaults(open: () => Promise<Scene>, cases: readonly Fault
 
     const doctor = await ofDoctor();
     const found = doctor.faults.find((one) => one.rung === rung);
+    if (found && !mend) failed.defer(() => runShell(scene.folder, found.fix, ["--yes"]));
     expect(rungs(doctor.faults), JSON.stringify(doctor.faults)).toEqual(expected);
     expect([found.kind, doctor.code]).toEqual(isUnknown ? ["unknown", 0] : ["problem", 1]);
     if (cause) expect(found.cause ?? "", found.what).toMatch(cause);
