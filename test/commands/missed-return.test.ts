@@ -1,5 +1,6 @@
-import { expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
+import { hostnameOf } from "../support/unlike.ts";
 
 const { signal } = new AbortController();
 const groups = groupsOf("mg1", "node1");
@@ -11,21 +12,23 @@ const changes = {
   "a reboot": (world: InWorld) => world.with((cluster) => cluster.machines.restart(["node1"], accepting, signal)),
 };
 
-function listAsDown(world: InWorld): void {
+function listAsDown(world: InWorld, names = ["node1"]): void {
   const { machines, swarms } = world.world();
-  const { swarmId, local } = machines.node1;
-  world.change(() => ({ swarms: { [swarmId]: { ...swarms[swarmId], missed: [local.nodeId] } } }));
+  const { swarmId } = machines.mg1;
+  const missed = names.map((name) => machines[name].local.nodeId);
+  world.change(() => ({ swarms: { [swarmId]: { ...swarms[swarmId], missed } } }));
 }
 
-/** Has the managers miss the next return of node1. */
-function missReturn(world: InWorld): void {
+/** Has the managers miss the next return of a machine, and lose these others then. */
+function missReturn(world: InWorld, name = "node1", others = []): void {
   const from = world.world().ledger.length;
   let isOver = false;
   world.watch(() => {
     const { ledger } = world.world();
-    if (isOver || !ledger.slice(from).some((entry) => /^(restart|install|upgrade) node1/.test(entry))) return;
+    if (isOver || !ledger.slice(from).some((entry) => new RegExp(`^(restart|install|upgrade) ${name}`).test(entry)))
+      return;
     isOver = true;
-    listAsDown(world);
+    listAsDown(world, [name, ...others]);
   });
 }
 
@@ -41,6 +44,34 @@ it.each(Object.keys(changes).flatMap((change) => [0, 1].map((misses) => [change,
     expect(nodes.map(({ status }) => status)).toEqual(["ready", "ready"]);
   },
 );
+
+describe("a manager whose return is missed", () => {
+  async function reboot(managers, others = []) {
+    await using world = await openInWorld(groupsOf(managers, "node1"), { hasPower: true });
+    await world.up();
+    world.change(() => ({
+      tasks: [{ on: "mg2", service: "db", constraints: [`node.hostname==${hostnameOf("mg2")}`] }],
+    }));
+    await world.wait(60_000);
+    missReturn(world, "mg2", others);
+    const { failures } = await world.with((cluster) => cluster.machines.restart(["mg2"], accepting, signal));
+    return {
+      errors: failures.map(({ error }) => error.message),
+      again: world.events.filter(({ message }) => message?.endsWith("restarting the engine again")).length,
+    };
+  }
+
+  it("has its engine restarted again, and runs its service", async () => {
+    expect(await reboot("mg[1:3]")).toEqual({ errors: [], again: 1 });
+  });
+
+  it.each(["mg[1:3]", "mg[1:5]"])("is left alone, and named as down, if another of %s has failed", async (managers) => {
+    expect(await reboot(managers, ["mg3"])).toEqual({
+      errors: [expect.stringMatching(/^the managers still list mg2 as down, and db runs 0 of 1 tasks/)],
+      again: 0,
+    });
+  });
+});
 
 it.each([0, 1])("a restart of a node that was down names it if it stays down: %i", async (down) => {
   await using world = await openInWorld(groups);

@@ -320,6 +320,10 @@ export async function untilConverged(
   if (failing && damages.length === 0) throw await recordFailing(context, name, failing, baseline);
   if (damages.length === 0) return await (nodeId === undefined ? undefined : forgetLost(context));
   await record();
+  if (now.observed.nodes?.some(({ id, status }) => id === nodeId && status === "down"))
+    throw new BeltError("timeout", `the managers still list ${name} as down, and ${damageText(damages)}`, {
+      hint: "No further machine was changed. To see the cause and its fix: belt doctor",
+    });
   const hint = lacks[0]
     ? stopHint(lacks[0].name)
     : `No further machine was changed. To go on: ${damages[0]?.finding.fix}`;
