@@ -247,7 +247,8 @@ it("lets a machine join if no node has an image any more, or has another one und
   await docker(rig, "tag", "localhost:1/plain:1", forged);
   await docker(rig, "service", "update", "--detach", "--no-resolve-image", "--image", forged, "pinned");
   await docker(rig, "service", "update", "--detach", "--no-resolve-image", "--image", "localhost:1/plain:2", "plain");
-  expect((await rig.belt("swarm", "leave", "node1", "--yes")).code).toBe(0);
+  // The updates break both services, which may still run when the command begins.
+  expect((await rig.belt("swarm", "leave", "node1", "--yes", "--allow-outage")).code).toBe(0);
   const ended = await rig.up();
   expect(endingOf(ended)).toBe("done");
   expect(ended.events.map(({ message }) => message)).toContain(
