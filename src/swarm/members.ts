@@ -22,6 +22,9 @@ export function isAlive({ manager, status }: SwarmNode): boolean {
   return manager?.reachability === "reachable" && status !== "down";
 }
 
+/** For how long the managers must list a node as down whose engine is connected to them, until they have missed its return. */
+export const missedAfterMs = 10_000;
+
 /** The Raft members, as input for the guard. `nameOf` returns the name that users know a node by. */
 export function membersOf(
   nodes: readonly SwarmNode[],

@@ -46,30 +46,64 @@ it.each(Object.keys(changes).flatMap((change) => [0, 1].map((misses) => [change,
 );
 
 describe("a manager whose return is missed", () => {
-  async function reboot(managers, others = []) {
-    await using world = await openInWorld(groupsOf(managers, "node1"), { hasPower: true });
+  async function open(managers) {
+    const world = await openInWorld(groupsOf(managers, "node1"), { hasPower: true });
     await world.up();
-    world.change(() => ({
-      tasks: [{ on: "mg2", service: "db", constraints: [`node.hostname==${hostnameOf("mg2")}`] }],
-    }));
+    const constraints = [`node.hostname==${hostnameOf("mg2")}`];
+    world.change(() => ({ tasks: [{ on: "mg2", service: "db", constraints }] }));
     await world.wait(60_000);
-    missReturn(world, "mg2", others);
-    const { failures } = await world.with((cluster) => cluster.machines.restart(["mg2"], accepting, signal));
-    return {
-      errors: failures.map(({ error }) => error.message),
-      again: world.events.filter(({ message }) => message?.endsWith("restarting the engine again")).length,
-    };
+    return world;
   }
+  const reboot = (cluster) => cluster.machines.restart(["mg2"], accepting, signal);
+  const recover = (cluster) => cluster.recover({ givenUp: [], steadyMs: 0 }, signal);
+  const errorsOf = async (world, command) => (await world.with(command)).failures.map(({ error }) => error.message);
+  const restartsAgain = ({ events }) => events.filter(({ message }) => message?.endsWith("the engine again")).length;
+  const conditions = (world) =>
+    world.with(async (one) => one.health(await one.observe({ swarm: true }, signal), {}, signal));
 
-  it("has its engine restarted again, and runs its service", async () => {
-    expect(await reboot("mg[1:3]")).toEqual({ errors: [], again: 1 });
+  it.for([
+    ["a reboot", "mg[1:3]", [], reboot],
+    ["a reboot", "mg[1:5]", ["mg3"], reboot],
+    ["an upgrade", "mg[1:3]", [], (one) => one.machines.upgrade(["mg2"], { ...accepting, what: "engine" }, signal)],
+  ])("after %s, among %s without %j, has its engine restarted again", async ([_, managers, others, command]) => {
+    await using world = await open(managers);
+    missReturn(world, "mg2", others);
+    expect([await errorsOf(world, command), restartsAgain(world)]).toEqual([[], 1]);
   });
 
-  it.each(["mg[1:3]", "mg[1:5]"])("is left alone, and named as down, if another of %s has failed", async (managers) => {
-    expect(await reboot(managers, ["mg3"])).toEqual({
-      errors: [expect.stringMatching(/^the managers still list mg2 as down, and db runs 0 of 1 tasks/)],
-      again: 0,
-    });
+  it("is left alone, and named as down, if its vote is needed", async () => {
+    await using world = await open("mg[1:3]");
+    missReturn(world, "mg2", ["mg3"]);
+    expect([await errorsOf(world, reboot), restartsAgain(world)]).toEqual([
+      [expect.stringMatching(/^the managers still list mg2 as down, and db runs 0 of 1 tasks/)],
+      0,
+    ]);
+  });
+
+  it("is left alone if nobody has accepted that no other manager may fail then", async () => {
+    await using world = await open("mg[1:5]");
+    missReturn(world, "mg2", ["mg3"]);
+    const errors = await errorsOf(world, (one) => one.machines.restart(["mg2"], {}, signal));
+    expect([errors.length, restartsAgain(world)]).toEqual([1, 0]);
+  });
+
+  it("comes back by the advised recovery, which restarts only its engine", async () => {
+    await using world = await open("mg[1:3]");
+    listAsDown(world, ["mg2"]);
+    await world.wait(100_000);
+    expect(await conditions(world)).toContainEqual(expect.objectContaining({ name: "nodes", fix: "belt recover" }));
+    world.news();
+    expect(await errorsOf(world, recover)).toEqual([]);
+    expect(world.news().filter((entry) => /^(restart|leave|join|demote) /.test(entry))).toEqual([]);
+    expect(await conditions(world)).toEqual([]);
+  });
+
+  it("is not restarted by a recovery if its node is ready a moment later", async () => {
+    await using world = await open("mg[1:3]");
+    listAsDown(world, ["mg2"]);
+    const readyAt = world.now() + 5000;
+    world.watch(() => world.now() >= readyAt && listAsDown(world, []));
+    expect((await world.with((one) => one.planRecovery([], signal))).steps).toEqual([]);
   });
 });
 

@@ -7,7 +7,7 @@ import { refuseUnseen } from "../../core/plan/missing-machines.ts";
 import { hasMoved } from "../../core/plan/moved-managers.ts";
 import { howToStartSwarm } from "../../core/plan/no-swarm.ts";
 import { isRebuild, refuseHalfRestored } from "../../core/run/interrupted.ts";
-import { isAlive, membersOf } from "../../swarm/members.ts";
+import { isAlive, membersOf, missedAfterMs } from "../../swarm/members.ts";
 import { faultToleranceOf } from "../../swarm/quorum.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -87,6 +87,8 @@ export async function findRecovery(
   }
   let managers: readonly ManagerProbe[] = [];
   let unsettled: Found | undefined;
+  const { clock } = context.deps;
+  let missedSinceMs: number | undefined;
   const wait = { ms: electionMs, everyMs: 1000, what: "the managers' state is still changing" };
   const settled = await poll(context.deps, wait, signal, async () => {
     // A reading does not get to promoted workers while the file's managers hang.
@@ -106,6 +108,11 @@ export async function findRecovery(
       if (refusal) throw refusal;
       const probes = await inspectDesired(context, observed, givenUp, signal);
       unsettled = found(repairOf(context, observed, { givenUp, probes }), []);
+      // A manager that has just started votes some seconds before its node is ready.
+      missedSinceMs = probes.some((probe) => isMissed(observed, probe))
+        ? (missedSinceMs ?? clock.elapsed())
+        : undefined;
+      if (missedSinceMs !== undefined && clock.elapsed() - missedSinceMs < missedAfterMs) return false;
       // The others call a manager reachable for some seconds after its engine has stopped.
       return !probes.some((probe) => hasStopped(probe) && isListed(observed, probe.name)) && unsettled;
     }
@@ -163,6 +170,13 @@ function isListed({ machines }: Observed, name: string): boolean {
   return machines.some((view) => view.name === name && view.node !== undefined && isAlive(view.node));
 }
 
+/** Whether a manager works and votes, although its node is listed as down. */
+function isMissed({ machines }: Observed, probe: ManagerProbe): boolean {
+  const node = machines.find(({ name }) => name === probe.name)?.node;
+  const votes = probe.swarm?.state === "active" && node?.manager?.reachability === "reachable";
+  return votes && node.status === "down" && damageOf(probe) === undefined;
+}
+
 function repairOf(
   context: LiveCluster,
   observed: Observed,
@@ -174,8 +188,9 @@ function repairOf(
     return why === undefined ? [] : [[probe.name, why] as const];
   });
   const locked = unwell.filter(isLocked).map(({ name }) => name);
+  const missed = unwell.filter((probe) => isMissed(observed, probe)).map(({ name }) => name);
   const isRebuilt = context.journal.state.open.some(isRebuild);
-  return repairSwarm(context.spec, observed, { givenUp, damaged: new Map(damaged), locked, isRebuilt });
+  return repairSwarm(context.spec, observed, { givenUp, damaged: new Map(damaged), locked, missed, isRebuilt });
 }
 
 /** What is wrong with a manager's swarm state. An engine may report it; with a damaged Raft log it does not even start. */

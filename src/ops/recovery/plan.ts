@@ -267,9 +267,14 @@ export function needsEngineRestart({ answers, swarm, damage, isExpired, wasResta
 
 function powerStep(probe: ManagerProbe): RecoveryStep {
   const { name, machine } = probe;
-  if (needsEngineRestart(probe)) return { action: "restart", name, how: "only its engine is restarted" };
+  if (needsEngineRestart(probe)) return engineRestartStep(name);
   if (machine?.state.kind === "stopped") return { action: "start", name, how: "is started" };
   return { action: "restart", name, how: "does not answer, and is restarted" };
+}
+
+/** The step that restarts a manager's engine, and not its machine. */
+export function engineRestartStep(name: string): RecoveryStep {
+  return { action: "restart", name, how: "only its engine is restarted" };
 }
 
 /** The step that gives a manager the unlock key. */

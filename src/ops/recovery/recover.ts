@@ -22,6 +22,7 @@ import { warnOfLostManagers } from "../membership/lost-managers.ts";
 import { allCurrent } from "../membership/mark-rebuilt.ts";
 import { applyPower, undrain } from "../membership/power.ts";
 import { restartEngineOn } from "../membership/restart-engine.ts";
+import { holdUnlockKey } from "../membership/unlock.ts";
 import { unlockManager } from "../membership/unlock-swarm.ts";
 import { claimMachines } from "./claim.ts";
 import { completeManagers } from "./complete-managers.ts";
@@ -142,9 +143,11 @@ async function switchOn(work: Work, signal: AbortSignal): Promise<void> {
   const { context, results } = work;
   const [locked, off] = [await machinesFor(work, "unlock", signal), await machinesFor(work, "start", signal)];
   const restarted = await machinesFor(work, "restart", signal);
-  const revived = restarted.filter(({ name }) =>
-    work.managers.some((one) => one.name === name && needsEngineRestart(one)),
+  const hasLeader = work.managers.length === 0;
+  const revived = restarted.filter(
+    ({ name }) => hasLeader || work.managers.some((one) => one.name === name && needsEngineRestart(one)),
   );
+  if (hasLeader) for (const machine of revived) await holdUnlockKey(context, { machine }, signal);
   warnOfLostManagers(context, off, [...(context.fleet.lastList?.values() ?? [])]);
   await Promise.allSettled([
     ...off.map((machine) =>

@@ -6,7 +6,15 @@ import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineOf } from "../../swarm/identity.ts";
 import { isAlive, isMember } from "../../swarm/members.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import { forgetStep, joinStep, laterText, type Recovery, type RecoveryStep, unlockStep } from "./plan.ts";
+import {
+  engineRestartStep,
+  forgetStep,
+  joinStep,
+  laterText,
+  type Recovery,
+  type RecoveryStep,
+  unlockStep,
+} from "./plan.ts";
 
 /** The managers that do not work, by name, as far as more is known of them than the list of nodes tells. */
 export interface Unwell {
@@ -15,6 +23,8 @@ export interface Unwell {
   readonly damaged: ReadonlyMap<string, string>;
   /** Those that wait for the unlock key. */
   readonly locked: readonly string[];
+  /** Those that vote, but whose nodes stay down until their engines register again. */
+  readonly missed: readonly string[];
   /** Whether a recovery that was interrupted has rebuilt the swarm. */
   readonly isRebuilt: boolean;
 }
@@ -26,16 +36,18 @@ export interface Unwell {
 export function repairSwarm(
   spec: ClusterSpec,
   observed: Observed,
-  { givenUp, damaged, locked, isRebuilt }: Unwell,
+  { givenUp, damaged, locked, missed, isRebuilt }: Unwell,
 ): Recovery {
   const views = new Map(observed.machines.map((view) => [view.name, view]));
   const off = spec.machines.filter(({ name }) => isOff(views.get(name)) && !givenUp.has(name)).map(({ name }) => name);
+  const returning = [...off, ...locked, ...missed];
   const missing = missingManagers(spec, observed, givenUp)
     .map(({ name }) => name)
-    .filter((name) => !off.includes(name) && !locked.includes(name));
+    .filter((name) => !returning.includes(name));
   const gone = lostForGood(observed);
   const steps: readonly RecoveryStep[] = [
     ...off.map((name) => ({ action: "start", name, how: "is started" }) as const),
+    ...missed.map(engineRestartStep),
     ...locked.map(unlockStep),
     ...gone.map((node) => forgetStep(nodeName(node, observed))),
     ...[...damaged.keys()].map(
@@ -50,6 +62,7 @@ export function repairSwarm(
   ];
   const lost = [
     ...off.map((name) => `${name} is off`),
+    ...missed.map((name) => `${name} votes, but the managers list its node as down`),
     ...locked.map((name) => `${name} is locked`),
     ...missing.map(
       (name) =>
@@ -57,11 +70,10 @@ export function repairSwarm(
     ),
   ];
   const whole = isRebuilt ? "rebuilt" : "healthy";
-  const situation =
-    missing.length + gone.length + damaged.size > 0 ? "repair" : off.length + locked.length > 0 ? "off" : whole;
+  const situation = missing.length + gone.length + damaged.size > 0 ? "repair" : returning.length > 0 ? "off" : whole;
   const postponed = missingManagers(spec, observed, new Set()).filter(({ name }) => givenUp.has(name));
   const later = postponed.length === 0 ? [] : [laterText(postponed.map(({ name }) => name))];
-  const seconds = (off.length > 0 ? 20 : 0) + 20 * Math.min(missing.length, 3) + 10;
+  const seconds = (off.length + missed.length > 0 ? 20 : 0) + 20 * Math.min(missing.length, 3) + 10;
   return { situation, lost, steps, unsaved: [], others: [...later, ...leftToUp(spec, views)], seconds };
 }
 

@@ -2,24 +2,27 @@ import { emit, type LiveCluster, machinesByName, reach } from "../../core/contex
 import { managerAmong } from "../../core/observe/manager-client.ts";
 import type { PresentView } from "../../core/plan/pick.ts";
 import { untilItLeads } from "../../core/run/node-wait.ts";
+import type { Overrides } from "../../core/run/overrides.ts";
 import type { Machine } from "../../providers/provider.ts";
-import type { SwarmNode } from "../../swarm/engine.ts";
-import { isMember, membersOf } from "../../swarm/members.ts";
-import { faultToleranceOf } from "../../swarm/quorum.ts";
+import { isMember, membersOf, missedAfterMs } from "../../swarm/members.ts";
+import { judge } from "../../swarm/quorum.ts";
 import { poll } from "../../util/async/wait.ts";
 import { isBeltError } from "../../util/errors.ts";
 import { restartEngineOn } from "../membership/restart-engine.ts";
 
-/** For how long the managers must list a node as down whose engine is connected to them, in milliseconds. */
-const missedAfterMs = 10_000;
 const patienceMs = 60_000;
 
 /**
  * Restarts a node's engine a second time if the managers have missed its return. A node that registers just as its last heartbeat
- * expires stays down until it registers again, and a restart often takes just that long.
+ * expires stays down until it registers again, and a restart often takes just that long. A manager passes the quorum guard again.
  */
-export async function restartIfMissed(context: LiveCluster, view: PresentView, signal: AbortSignal): Promise<void> {
-  const missed = await findMissed(context, view, signal).catch((error: unknown) => {
+export async function restartIfMissed(
+  context: LiveCluster,
+  view: PresentView,
+  overrides: Overrides,
+  signal: AbortSignal,
+): Promise<void> {
+  const missed = await findMissed(context, view, overrides, signal).catch((error: unknown) => {
     if (signal.aborted || !isBeltError(error)) throw error; // the step's own checks report what does not answer
   });
   if (!missed) return;
@@ -31,15 +34,10 @@ export async function restartIfMissed(context: LiveCluster, view: PresentView, s
   if (isManager) await untilItLeads(context, { ...view, machine }, signal);
 }
 
-/** A manager that is listed as down still votes. It can be spared if all others are well, and are a majority by themselves. */
-function canSpare({ id }: SwarmNode, nodes: readonly SwarmNode[]): boolean {
-  const members = membersOf(nodes);
-  return members.every((one) => one.reachable !== (one.id === id)) && faultToleranceOf(members) >= 0;
-}
-
 async function findMissed(
   context: LiveCluster,
   { name, node }: PresentView,
+  { acceptNoSpare }: Overrides,
   signal: AbortSignal,
 ): Promise<{ readonly machine: Machine; readonly isManager: boolean } | undefined> {
   if (node?.status !== "ready") return undefined;
@@ -59,8 +57,10 @@ async function findMissed(
     if (swarm.state !== "active") return swarm.state !== "pending" && "left alone";
     connectedAtMs ??= clock.elapsed();
     if (clock.elapsed() - connectedAtMs < missedAfterMs) return false;
-    const isManager = isMember(now);
-    return isManager && !canSpare(now, await manager.nodes.list(signal)) ? "left alone" : { machine, isManager };
+    if (!isMember(now)) return { machine, isManager: false };
+    const members = membersOf(await manager.nodes.list(signal));
+    const { kind } = judge(members, { kind: "restart-engine", manager: { id: now.id, name } });
+    return kind === "allowed" || (kind === "ask" && acceptNoSpare) ? { machine, isManager: true } : "left alone";
   });
   return found === "left alone" ? undefined : found;
 }

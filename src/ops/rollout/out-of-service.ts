@@ -167,7 +167,7 @@ export async function whileCordoned(
     if (stops && !stays)
       await ensureDemoted(context, { manager, node: await nodeNow(manager, before, signal), view }, signal);
     const certified = await offAndOn(context, view, work, signal);
-    if (stops && !isOnly) await restartIfMissed(context, view, signal);
+    if (stops && !isOnly) await restartIfMissed(context, view, overrides, signal);
     await until(context, `${name} was restarted, but the managers did not see it as ready`, signal, (inner) =>
       isReady(at, inner),
     );

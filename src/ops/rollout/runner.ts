@@ -424,7 +424,7 @@ export class Runner {
       // Not sooner: the managers may list such a node as ready for a moment.
       const returned = this.#returning.get(name);
       this.#returning.delete(name);
-      if (baseline && returned) await restartIfMissed(context, returned, signal);
+      if (baseline && returned) await restartIfMissed(context, returned, this.#options, signal);
       if (baseline && method !== "live") await this.#bringBack([view], signal);
       const holdMs = this.#holdMs(view);
       const underWay = context.journal.state.open.flatMap(({ operation, on }) => (operation === "upgrade" ? on : []));

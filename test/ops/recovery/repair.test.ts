@@ -26,7 +26,7 @@ const [mg1, mg2, mg3] = [
   view("mg3", aManagerNode("mg3", links("mg3"))),
 ];
 const node1 = view("node1", aNode("node1"));
-const nobody: Unwell = { givenUp: new Set(), damaged: new Map(), locked: [], isRebuilt: false };
+const nobody: Unwell = { givenUp: new Set(), damaged: new Map(), locked: [], missed: [], isRebuilt: false };
 
 function stepsFor(observed: Observed, given: Partial<Unwell> = {}): readonly string[] {
   const { situation, steps } = repairSwarm(spec, observed, { ...nobody, ...given });
