@@ -245,10 +245,14 @@ it("names a node that does not answer, and serves the others meanwhile", async (
 it("lets a machine join if no node has an image any more, or has another one under its reference, and says so", async () => {
   const forged = `localhost:1/plain:${"0".repeat(16)}`;
   await docker(rig, "tag", "localhost:1/plain:1", forged);
-  await docker(rig, "service", "update", "--detach", "--no-resolve-image", "--image", forged, "pinned");
-  await docker(rig, "service", "update", "--detach", "--no-resolve-image", "--image", "localhost:1/plain:2", "plain");
-  // The updates break both services, which may still run when the command begins.
-  expect((await rig.belt("swarm", "leave", "node1", "--yes", "--allow-outage")).code).toBe(0);
+  // On all nodes at once: an update that pauses could leave node1 the last task, which belt would not give up.
+  const everywhere = ["service", "update", "--detach", "--no-resolve-image", "--update-parallelism=0", "--image"];
+  await docker(rig, ...everywhere, forged, "pinned");
+  await docker(rig, ...everywhere, "localhost:1/plain:2", "plain");
+  const states = () =>
+    docker(rig, "service", "ps", "-f", "node=node1", "--format={{.CurrentState}}", "plain", "pinned");
+  await expect.poll(states, { timeout: 60_000 }).not.toContain("Running");
+  expect((await rig.belt("swarm", "leave", "node1", "--yes")).code).toBe(0);
   const ended = await rig.up();
   expect(endingOf(ended)).toBe("done");
   expect(ended.events.map(({ message }) => message)).toContain(
