@@ -68,6 +68,7 @@ services:
       - --providers.swarm.endpoint=tcp://engine:2375
       - --providers.swarm.exposedbydefault=false
       - --providers.swarm.network=traefik-public
+      - --providers.swarm.refreshseconds=2 # until the next look, requests go to tasks that an update has ended
       - --entrypoints.http.address=:80
       - --entrypoints.http.http.redirections.entrypoint.to=https
       - --entrypoints.https.address=:443
