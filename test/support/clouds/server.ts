@@ -51,6 +51,7 @@ export async function startCloudServer(brain: CloudBrain, ground: CloudGround): 
     });
   };
   const server = ground.tls ? createTlsServer(ground.tls, listener) : createServer(listener);
+  server.keepAliveTimeout = 0; // it counts real time, so a busy host would lose calls that no test has asked to lose
   const sockets = trackSockets(server);
   server.listen(0, "127.0.0.1");
   await once(server, "listening");

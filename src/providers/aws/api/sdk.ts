@@ -1,3 +1,4 @@
+import { Readable } from "node:stream";
 import type { EC2 } from "@aws-sdk/client-ec2";
 import { z } from "zod";
 import type { Clock } from "../../../util/async/clock.ts";
@@ -159,16 +160,16 @@ function refuseForeignReplies({ middlewareStack }: Sdk): void {
     (next) => async (args) => {
       const result = await next(args);
       const { data } = okReply.safeParse(result);
-      if (data && !/xml/i.test(data.response.headers["content-type"] ?? ""))
-        throw new ForeignReply(String(data.response.statusCode));
-      return result;
+      if (!data || /xml/i.test(data.response.headers["content-type"] ?? "")) return result;
+      if (data.response.body instanceof Readable) data.response.body.destroy(); // unread, it would hold its connection
+      throw new ForeignReply(String(data.response.statusCode));
     },
     { step: "deserialize", priority: "low", name: "beltkitForeignReplies" },
   );
 }
 
 const okReply = z.object({
-  response: z.object({ statusCode: z.int().max(299), headers: z.record(z.string(), z.string()) }),
+  response: z.object({ statusCode: z.int().max(299), headers: z.record(z.string(), z.string()), body: z.unknown() }),
 });
 
 /** The keys from the environment, unless it names a profile, which takes precedence, as always with the SDK. */
