@@ -98,6 +98,32 @@ describe("a manager whose return is missed", () => {
     expect(await conditions(world)).toEqual([]);
   });
 
+  it.for(["mg[1:2]", "mg[1:3]"])("comes back by the printed fix if its vote is needed: %s", async (managers) => {
+    await using world = await open(managers);
+    const stopping = { ...accepting, action: "stop" };
+    if (managers === "mg[1:3]") await world.with((one) => one.machines.power(["mg3"], stopping, signal));
+    listAsDown(world, ["mg2"]);
+    await world.wait(100_000);
+    const { message, hint } = await world.with(recover).catch((error) => error);
+    expect(message).toMatch(/^the managers list mg2 as down although it votes/);
+    const [, name, command] = /: belt ssh (\S+) --sudo -- (.+) && belt recover$/.exec(hint);
+    await world.with(async (one) =>
+      (await one.machines.connect(name, signal)).exec(command.split(" "), { sudo: true }, signal),
+    );
+    expect(await errorsOf(world, recover)).toEqual([]);
+    await world.wait(30_000); // the task starts
+    expect(await conditions(world)).toEqual([]);
+  });
+
+  it("is not restarted by a recovery on the vote of a manager that is still listed, but does not answer", async () => {
+    await using world = await open("mg[1:3]");
+    listAsDown(world, ["mg2"]);
+    world.change(({ machines }) => ({ machines: { ...machines, mg3: { ...machines.mg3, isSilent: true } } }));
+    const noticedAt = world.now() + 30_000;
+    world.watch(() => world.now() >= noticedAt && listAsDown(world, ["mg2", "mg3"]));
+    await expect(world.with((one) => one.planRecovery([], signal))).rejects.toThrow(/would interrupt the quorum/);
+  });
+
   it("is not restarted by a recovery if its node is ready a moment later", async () => {
     await using world = await open("mg[1:3]");
     listAsDown(world, ["mg2"]);

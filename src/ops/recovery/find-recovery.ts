@@ -1,4 +1,5 @@
 import type { LiveCluster } from "../../core/context.ts";
+import { onMachines } from "../../core/hosts/on-machines.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
@@ -11,6 +12,7 @@ import { isAlive, membersOf, missedAfterMs } from "../../swarm/members.ts";
 import { faultToleranceOf } from "../../swarm/quorum.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
+import { belt } from "../../util/finding.ts";
 import { secondSwarm } from "../membership/mark-rebuilt.ts";
 import { inspectManagers, withDamage } from "./inspect.ts";
 import {
@@ -127,8 +129,9 @@ export async function findRecovery(
   });
   const result = settled ?? unsettled;
   if (result) return result;
-  if (canElect(managers)) throw cutOff(votersIn(managers));
-  return await withoutQuorum(managers);
+  if (!canElect(managers)) return await withoutQuorum(managers);
+  const missed = managers.find((probe) => isMissed(observed, probe));
+  throw missed ? voteNeeded(missed) : cutOff(votersIn(managers));
 }
 
 /** Whether the provider lists too few of the file's managers as running for a majority, in a swarm that is not being rebuilt. */
@@ -216,6 +219,14 @@ function names({ spec }: LiveCluster, givenUp: ReadonlySet<string>): readonly st
 function managersIn(observed: Observed): readonly string[] {
   const { nodes = [] } = observed;
   return nodes.filter(({ role }) => role === "manager").map((node) => nodeName(node, observed));
+}
+
+function voteNeeded({ name }: ManagerProbe): BeltError {
+  const fix = onMachines([name], "systemctl", "restart", "docker").and(belt("recover"));
+  const message = `the managers list ${name} as down although it votes, and a restart of its engine would interrupt the quorum`;
+  return new BeltError("swarm.no-leader", message, {
+    hint: `If the swarm may be without a leader until that engine is back: ${fix}`,
+  });
 }
 
 function cutOff(alive: readonly ManagerProbe[]): BeltError {

@@ -103,7 +103,8 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
   if (argv.includes("belt-backup")) return sendCopy(folder, name, options);
   if (argv.includes("belt-load") || argv.includes("belt-throwaway")) return { code: 0, stdout: "", stderr: "" };
   if (argv.includes("belt-write")) return receive(folder, name, stdin);
-  const title = /^# beltkit: (.*)$/m.exec(typeof stdin === "string" ? stdin : "")?.[1] ?? "";
+  const typed = argv.join(" ") === "systemctl restart docker" ? "restart the engine" : "";
+  const title = /^# beltkit: (.*)$/m.exec(typeof stdin === "string" ? stdin : "")?.[1] ?? typed;
   const { machines, nowMs } = readWorld(folder);
   const host = mustHave(machines, name);
   if (host.machine.state.kind === "stopped") throw new BeltError("ssh.closed", `${name} hung up`);
