@@ -1,3 +1,4 @@
+import type { Recipient } from "age-encryption";
 import { BeltError } from "../util/errors.ts";
 import { Secret } from "../util/secret.ts";
 
@@ -26,10 +27,15 @@ export function isSealed(text: string): boolean {
   return text.trimStart().startsWith(beginning);
 }
 
-/** A new age identity. It decrypts what was encrypted for it, without the cost of a passphrase. */
-export async function newIdentity(): Promise<Secret> {
-  const { generateX25519Identity } = await import("age-encryption");
-  return new Secret(await generateX25519Identity());
+/**
+ * A new age identity. It decrypts what was encrypted for it, without the cost of a passphrase.
+ *
+ * @param beside the other recipients of that text. If all are post-quantum, so is the identity: a text is as safe as its weakest key.
+ */
+export async function newIdentity(beside: readonly string[] = []): Promise<Secret> {
+  const { generateHybridIdentity, generateX25519Identity } = await import("age-encryption");
+  const isHybrid = beside.length > 0 && beside.every((recipient) => /^age1(?:tag)?pq1/.test(recipient));
+  return new Secret(await (isHybrid ? generateHybridIdentity() : generateX25519Identity()));
 }
 
 /**
@@ -50,7 +56,13 @@ export async function sealFor(identity: Secret, text: string, recipients: readon
         cause,
       });
     }
-  return armor.encode(await encrypter.encrypt(text));
+  // A team may have classic and post-quantum keys. The library only mixes them within one recipient, and exports no parser.
+  const parsed: readonly Recipient[] = encrypter["recipients"];
+  const joined = new Encrypter();
+  joined.addRecipient({
+    wrapFileKey: async (key) => (await Promise.all(parsed.map((one) => one.wrapFileKey(key)))).flat(),
+  });
+  return armor.encode(await joined.encrypt(text));
 }
 
 /** Decrypts the output of {@link sealFor}. Throws if the identity is wrong or the text was changed. */

@@ -54,7 +54,7 @@ export function looksLikeCredential(value: string): boolean {
 /** Token formats that their issuers mark for scanners; private keys; a URL with a user in it. */
 const forms: readonly RegExp[] = [
   /-----BEGIN [A-Z0-9 ]*PRIVATE KEY/,
-  /AGE-SECRET-KEY-1/,
+  /AGE-SECRET-KEY-(?:PQ-)?1/,
   /:\/\/[^/\s]*@/,
   /\bdo[opr]_v1_/,
   /\b(?:AKIA|ASIA)[A-Z0-9]{16}\b/,

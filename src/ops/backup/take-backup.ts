@@ -199,6 +199,6 @@ async function sealWith(
   text: string,
 ): Promise<{ readonly sealed: string; readonly key: BackupKey }> {
   if ("passphrase" in readers) return { sealed: await seal(text, readers.passphrase), key: readers };
-  const identity = await newIdentity();
+  const identity = await newIdentity(readers.recipients);
   return { sealed: await sealFor(identity, text, readers.recipients), key: { identity } };
 }

@@ -232,7 +232,7 @@ export async function backupKey(context: CliContext, call: Call, sealed: string)
   if (identity !== undefined) return { identity: new Secret(identity) };
   throw new BeltError("usage.invalid", `${file} has no age identity`, {
     reason: "bad-file",
-    hint: "Give the file that age-keygen wrote, with a line that begins with AGE-SECRET-KEY-1.",
+    hint: "Give the file that age-keygen wrote, with a line that begins with AGE-SECRET-KEY.",
   });
 }
 
