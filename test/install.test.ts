@@ -120,6 +120,12 @@ describe("./install", () => {
     expect(home.install()).toMatchObject({ code: 0, stderr: `${path.dirname(home.bin)}/etc/npmrc\n` });
   });
 
+  it("asks the registry again if npm's cached list of versions lacks a new one", async () => {
+    await using home = await checkout();
+    await home.write("fault-ci", 'case "$*" in *--prefer-offline*) echo "npm error code ETARGET" >&2; exit 1 ;; esac');
+    expect(home.install()).toEqual({ code: 0, stdout: installing + building + ready, stderr: "" });
+  });
+
   it("tells how belt becomes a command where there is none", async () => {
     await using home = await checkout();
     await rm(path.join(home.bin, "belt"));
@@ -225,7 +231,7 @@ describe("./install", () => {
     await using home = await checkout();
     await home.write("fault-ci", "[ -f tried ] || { touch tried; echo 'npm ERR! network' >&2; exit 1; }");
     expect(home.install()).toEqual({ code: 0, stdout: installing + building + ready, stderr: "" });
-    expect(await home.calls()).toEqual([everything[0], everything[1], ...everything.slice(1)]);
+    expect(await home.calls()).toEqual(everything.toSpliced(2, 0, everything[1].replace("offline", "online")));
     await home.change("package-lock.json");
     await home.write("fault-ci", "echo 'npm ERR! network' >&2; exit 1");
     const { code, stderr } = home.install();

@@ -13,7 +13,7 @@ export async function fetchNode(platform: string, folder: string, version = proc
   const name = `node-${platform === "darwin-arm64" ? "bin-" : ""}${platform}@${version}`;
   await mkdir(folder);
   try {
-    await execute("npm", ["pack", "--silent", "--prefer-offline", "--pack-destination", folder, name]);
+    await execute("npm", ["pack", "--silent", "--pack-destination", folder, name]);
   } catch (cause) {
     throw new Error(`cannot fetch ${name}: npm has it for linux and darwin, on x64 and arm64`, { cause });
   }
