@@ -100,7 +100,7 @@ export interface Probe {
   readonly withheld?: readonly string[];
   /** The managers that the cluster file names, whether they exist or not. */
   readonly managers?: readonly string[];
-  /** The services that should have tasks, each with its environment and constraints. Absent if no manager answers. */
+  /** The services that should have tasks, each with its environment, constraints and health check. Absent if no manager answers. */
   readonly services?: Readonly<Record<string, readonly string[]>>;
   /** The acknowledged rows that the database lacks, each as the time of its acknowledgement. Absent if it does not answer. */
   readonly missingRows?: readonly number[];

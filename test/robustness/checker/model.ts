@@ -47,6 +47,9 @@ export const faultOf = ({ step }: Entry): string | undefined => step.fault ?? st
 /** A release that crashes after a while answers now and then, whatever belt does. */
 const isErratic = (service: string, probe: Probe) => probe.services?.[service]?.includes("LIFE=25") ?? false;
 
+/** A task with a wrong health check answers on its host until Docker ends it, again and again. */
+const isUnhealthy = (service: string, probe: Probe) => probe.services?.[service]?.includes("CMD-SHELL false") ?? false;
+
 const activeNodes = ({ machines }: Probe) =>
   Object.keys(machines).filter((name) => machines[name].node?.startsWith("ready active"));
 
@@ -81,6 +84,9 @@ export function defects(probe: Probe): readonly string[] {
     ...Object.keys(answers)
       .filter((service) => answers[service].length === 0 || isErratic(service, probe))
       .map((service) => `${service} does not answer`),
+    ...Object.keys(answers)
+      .filter((service) => isUnhealthy(service, probe))
+      .map((service) => `${service} fails its health check`),
   ];
 }
 

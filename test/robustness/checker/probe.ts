@@ -46,7 +46,9 @@ export async function probe({ machines, clients, clusterFile, dig, now, history 
     .filter(({ Spec }) => Spec.Mode.Replicated?.Replicas !== 0)
     .map(({ Spec: { Name, TaskTemplate: task } }) => [
       Name.replace("shop_", ""),
-      [...(task.ContainerSpec.Env ?? []), ...(task.Placement?.Constraints ?? [])],
+      [task.ContainerSpec.Env, task.Placement?.Constraints, task.ContainerSpec.Healthcheck?.Test?.join(" ")]
+        .flat()
+        .filter(Boolean),
     ]);
   // A watcher keeps its notes in labels, at any time.
   const digest = (spec) =>

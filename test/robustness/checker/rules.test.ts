@@ -85,6 +85,7 @@ const cases = [
   [6, "exits with 6 (nodes)", (h) => complain(h.rm, "nodes"), (h) => (h.rm.checks[1].at = 340)],
   [6, "no alert is open", longOutage, (h) => [alert(h, 250, "begins"), alert(h, 400, "ends")]],
   [6, "is open, but", (h) => alert(h, 10, "begins"), (h) => alert(h, 150, "ends")],
+  [6, '"services 1" is open', (h) => [alert(h, 10, "begins", "services 1"), alert(h, 250, "ends", "services 1")], (h) => h.add.after.services.web.push("CMD-SHELL false")],
   [6, '"flapping node1" is open', (h) => alert(h, 10, "begins", "flapping node1"), (h) => alert(h, 650, "ends", "flapping node1")],
   [7, "a dry run changed", (h) => (h.rm.dryRun.after.state.volumes = "2"), (h) => h.rm.troubles.push("power cut")],
   [7, "its dry run passes", (h) => (h.evacuate.command.code = 4), (h) => (h.evacuate.dryRun.code = 4)],
