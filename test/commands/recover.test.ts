@@ -215,6 +215,19 @@ it("restarts one silent manager first, and leaves the others alone if it reaches
   expect(world.news()).toEqual(["restart mg1"]);
 });
 
+it("waits at length only once for a manager that the leader does not reach either, and changes nothing", async () => {
+  await using world = await opened();
+  make(world, "mg3", { isSilent: true, isEngineOff: true });
+  await world.with((cluster) => cluster.observe({ swarm: true }, signal));
+  await world.wait(60_000);
+  const from = world.now();
+  const { steps } = await world.with((cluster) => cluster.planRecovery([], signal));
+  expect(steps).toMatchObject([{ action: "join", name: "mg3" }]);
+  expect((await recover(world)).failures).toMatchObject([{ machine: "mg3", error: { code: "ssh.unreachable" } }]);
+  expect(world.now() - from).toBeLessThan(300_000);
+  expect(world.news()).toEqual([]);
+});
+
 /** Two of three managers are gone, and recover brings them back; `watched` is called once the swarm is complete. */
 async function rebuilt(world: InWorld, watched: () => AbortSignal): Promise<Outcome> {
   await lose(world, "gone", "mg1", "mg2");

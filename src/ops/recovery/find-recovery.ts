@@ -1,4 +1,4 @@
-import type { LiveCluster } from "../../core/context.ts";
+import { answerDeadlineMs, type LiveCluster } from "../../core/context.ts";
 import { onMachines } from "../../core/hosts/on-machines.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
@@ -165,7 +165,17 @@ async function inspectDesired(
 ): Promise<readonly ManagerProbe[]> {
   const desired = new Set(names(context, givenUp));
   const machines = [...machinesIn(observed)].filter(([name]) => desired.has(name));
-  return machines.length === 0 ? [] : await inspectManagers(context, new Map(machines), signal);
+  if (machines.length === 0) return [];
+  // Nothing is restarted for its silence here, so one that the leader does not reach either gets only the usual time to answer.
+  const asked = await Promise.all(
+    machines.map(async ([name, machine]) => {
+      if (machine.state.kind !== "running" || isListed(observed, name)) return [[name, machine] as const];
+      const connection = await context.sessions.connect(machine, answerDeadlineMs, signal).catch(() => undefined);
+      return connection ? [[name, machine] as const] : [];
+    }),
+  );
+  signal.throwIfAborted();
+  return await inspectManagers(context, new Map(asked.flat()), signal);
 }
 
 /** Whether the others list a machine as a manager that they reach. */
