@@ -217,6 +217,26 @@ describe("undoing a rollout", () => {
     });
   });
 
+  it("ends well for a broken engine whose host somebody has tried to upgrade since", async () => {
+    await using world = await openUp();
+    const files = () => world.world().machines.node1.files;
+    const before = files();
+    const stick = (stuck) =>
+      world.change(({ machines }) => ({ machines: { ...machines, node1: { ...machines.node1, stuck } } }));
+    const { ledger } = world.world();
+    world.watch(() => {
+      const news = world.world().ledger.slice(ledger.length);
+      const stuck = news.includes("restart node1") && !news.includes("restore node1") ? "dockerd" : undefined;
+      if (world.world().machines.node1.stuck !== stuck) stick(stuck);
+    });
+    await world.describe(groupsOf("mg1", "node[1:3]"), ", daemon: { debug: true }");
+    expect((await world.up()).failures[0]).toMatchObject({ machine: "node1" });
+    const hosts = await world.with((one) => one.machines.upgrade(["node1"], { ...accepting, what: "hosts" }, signal));
+    expect(hosts.back).toBe("belt rollout undo");
+    expect(await undo(world)).toMatchObject({ kind: "done" });
+    expect(files()).toEqual(before);
+  });
+
   it("is refused for the packages of hosts, and if there was none", async () => {
     await using world = await openUp();
     await expect(undo(world)).rejects.toMatchObject({ code: "usage.invalid" });

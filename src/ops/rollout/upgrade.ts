@@ -142,9 +142,11 @@ export async function planUpgrade(
  */
 export async function upgradeMachines(
   context: ClusterContext,
-  request: UpgradeOptions,
+  options: UpgradeOptions,
   signal: AbortSignal,
 ): Promise<Outcome> {
+  // Asked once: the undo's own steps change what the journal says can be undone.
+  const request = options.what === "undo" ? { ...options, since: sinceOf(context, options) } : options;
   const results = new RunResults(context);
   const { what, names, confirmed = names } = request;
   const change = changeOf(context, request);
