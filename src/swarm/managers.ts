@@ -21,6 +21,7 @@ export function isTransient(error: unknown): error is BeltError {
 /** How long to retry while managers elect a leader, for example after they were powered on, or after the leader was demoted. */
 export const election: RetryPolicy = {
   attempts: 25,
+  withinMs: 60_000, // a manager that hangs makes each attempt wait
   firstDelayMs: 500,
   maxDelayMs: 2_000,
   factor: 1.3,

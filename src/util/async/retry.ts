@@ -4,6 +4,8 @@ import type { Clock } from "./clock.ts";
 /** How often to retry, with which delays; always bounded. */
 export interface RetryPolicy {
   readonly attempts: number;
+  /** No attempt follows one that ends later than this. For attempts that may themselves wait. */
+  readonly withinMs?: number;
   readonly firstDelayMs: number;
   readonly maxDelayMs: number;
   /** Multiplies the delay after each attempt. */
@@ -20,7 +22,7 @@ export interface RetryContext {
   readonly onRetry?: (error: unknown, attempt: number, delayMs: number) => void;
 }
 
-/** Runs `operation` until it succeeds or the attempts are used up; then it throws the last real error. */
+/** Runs `operation` until it succeeds or the attempts or the time are used up; then it throws the last real error. */
 export async function retry<T>(
   policy: RetryPolicy,
   context: RetryContext,
@@ -28,12 +30,14 @@ export async function retry<T>(
   operation: (attempt: number) => Promise<T>,
 ): Promise<T> {
   const worthwhile = policy.retryIf ?? ((error) => isBeltError(error) && error.retryable);
+  const lastMs = context.clock.elapsed() + (policy.withinMs ?? Infinity);
   for (let attempt = 1; ; attempt += 1) {
     signal.throwIfAborted();
     try {
       return await operation(attempt);
     } catch (error) {
-      if (signal.aborted || attempt >= policy.attempts || !worthwhile(error)) throw error;
+      const isUsedUp = attempt >= policy.attempts || context.clock.elapsed() >= lastMs;
+      if (signal.aborted || isUsedUp || !worthwhile(error)) throw error;
       const delayMs = jittered(policy, attempt, context.random());
       context.onRetry?.(error, attempt, delayMs);
       await context.clock.sleep(delayMs, signal);

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { election } from "../../../src/swarm/managers.ts";
 import { type RetryPolicy, retry } from "../../../src/util/async/retry.ts";
 import { BeltError } from "../../../src/util/errors.ts";
 import { FakeClock } from "../../support/clock.ts";
@@ -23,6 +24,12 @@ describe("an operation", () => {
     const { clock, result } = run(async (attempt) => attempt);
     expect(await result).toBe(1);
     expect(clock.slept).toEqual([]);
+  });
+
+  test("that takes long to fail is not tried again once the time is used up", async () => {
+    const slow = (attempt) => clock.sleep(20_000, abort.signal).then(() => Promise.reject(busy(attempt)));
+    const { clock, abort, result } = run((attempt) => Promise.resolve(attempt).then(slow), election);
+    await expect(clock.runUntil(result)).rejects.toThrow("busy 3");
   });
 
   test("that fails is tried again, with delays that grow up to the largest", async () => {

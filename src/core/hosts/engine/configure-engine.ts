@@ -210,7 +210,14 @@ export async function configureBy(context: StepContext, script: Script, signal: 
   });
 }
 
-const startRetries = { attempts: 20, firstDelayMs: 50, maxDelayMs: 2_000, factor: 2, retryIf: () => true } as const;
+const startRetries = {
+  attempts: 20,
+  withinMs: 120_000,
+  firstDelayMs: 50,
+  maxDelayMs: 2_000,
+  factor: 2,
+  retryIf: () => true,
+} as const;
 
 async function untilItAnswers(context: StepContext, signal: AbortSignal): Promise<void> {
   try {
