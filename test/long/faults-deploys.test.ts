@@ -118,3 +118,23 @@ it("points to the node whose containerd is frozen, and not to a port", async () 
   }
   await deploy(0, web("2"));
 });
+
+it("advises a restart of the engine that could not store a task, which then starts", async () => {
+  await rig.describe(managersAndWorkers(1));
+  await must(rig, "up --yes");
+  await on(rig, "node1", importImage);
+  const limitFiles = (bytes: string) =>
+    on(rig, "node1", `prlimit --pid "$(systemctl show -P MainPID docker)" --fsize=${bytes}:`);
+  const web = { deploy: { placement: { constraints: ["node.role==worker"] } } };
+  await limitFiles("0"); // its writes fail, as on a full disk
+  try {
+    await deploy(1, web, {}, "--timeout 30s");
+  } finally {
+    await limitFiles("unlimited");
+  }
+  const status = () => rig.belt("status").then(({ stdout, stderr }) => stdout + stderr);
+  const fix = "restart --engine node1";
+  await expect.poll(status, { ...patiently, timeout: 90_000 }).toContain(`restart its engine: belt ${fix}`);
+  await must(rig, `${fix} --yes`);
+  await deploy(0, web);
+});

@@ -24,6 +24,8 @@ import { readingDeadlineMs } from "../observe/query-swarm.ts";
 
 /** How long a task may stay in one state on its node before that is worth a word, in milliseconds. */
 const stalledMs = 15_000;
+/** A node only takes note of a task in these states. One whose disk was full may never get further by itself. */
+const untouched = { states: ["assigned", "accepted"], ms: 60_000 };
 /** The leader gives a task its addresses within a moment. */
 const unallocatedMs = 5000;
 /** How many groups of alike tasks are looked into. */
@@ -32,7 +34,7 @@ const mostAsked = 32;
 /** A task that is worth a closer look. */
 export interface Suspect {
   readonly task: TaskDetails;
-  readonly kind: "address" | "platform" | "format" | "moved" | "stalled" | "held";
+  readonly kind: "address" | "platform" | "format" | "moved" | "stalled" | "untouched" | "held";
   /** For `held`: the task that it replaces, and for how long that has been stopping. */
   readonly old?: { readonly nodeId: string; readonly ms: number };
 }
@@ -56,6 +58,7 @@ export function suspectsAmong(tasks: readonly TaskDetails[], ageMs: (task: TaskD
     const isNext = error === "" ? desiredState === "ready" : /port already|insufficient|max replicas/.test(error);
     if (old && isNext && old.ms >= stalledMs) return { task, kind: "held", old };
     if (state === "new") return ageMs(task) >= unallocatedMs ? { task, kind: "address" } : [];
+    if (untouched.states.includes(state) && ageMs(task) >= untouched.ms) return { task, kind: "untouched" };
     return state !== "pending" && state !== desiredState && ageMs(task) >= stalledMs ? { task, kind: "stalled" } : [];
   });
   return found.sort((a, b) => Number(hasEnded(a.task)) - Number(hasEnded(b.task)));
@@ -99,9 +102,10 @@ export async function obstaclesOf(
     const { name, spec, previous = {} } = service;
     if (kind === "moved") return movedAway(name, task);
     if (old) return node && notStopped(node, old.ms, [spec, previous]);
-    if (kind === "address" || kind === "stalled") {
+    if (kind === "address" || kind === "stalled" || kind === "untouched") {
       const shortage = task.containerId === "" ? (await shortages())?.(task, spec) : undefined;
-      return shortage ?? (node && kind === "stalled" ? await notStarted(task, { node, spec, ask }) : undefined);
+      if (shortage || !node || kind === "address") return shortage;
+      return kind === "untouched" ? notBegun(task, node) : await notStarted(task, { node, spec, ask });
     }
     const eligible = nodePlatforms(nodes.filter((one) => suits({ constraints: constraintsOf(spec) }, one)));
     const own = nodePlatform(nodes.find(({ id }) => id === task.nodeId));
@@ -179,6 +183,14 @@ function movedAway(service: string, { error }: TaskDetails): Obstacle | undefine
   if (!to) return undefined;
   const fix = belt("service pin", service, to).explained("To let the service follow its data: ");
   return { why: `its volume ${volume} was moved to ${to}`, fix };
+}
+
+function notBegun({ state }: TaskDetails, node: SwarmNode): Obstacle {
+  const name = machineNameOf(node);
+  return {
+    why: `it is still ${state}: ${name} is ready, but has not started its container`,
+    fix: belt("restart --engine", name).explained("If that machine's disk has free space, restart its engine: "),
+  };
 }
 
 function checkOf(node: SwarmNode): Obstacle["fix"] {
