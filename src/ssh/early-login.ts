@@ -2,7 +2,7 @@ import type { Client, ParsedKey } from "ssh2";
 
 type Sign = (data: Buffer, signed: (signature: Buffer) => void) => void;
 
-/** The parts of ssh2 (2.0) that log in. It has no options for what is done here; `test/ssh/early-login.test.ts` notices if they change. */
+/** The parts of ssh2 (2.1) that log in. It has no options for what is done here; `test/ssh/early-login.test.ts` notices if they change. */
 interface Protocol {
   readonly _handlers: { SERVICE_ACCEPT: (protocol: Protocol, name: string) => void };
   service: (name: string) => void;

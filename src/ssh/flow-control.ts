@@ -2,7 +2,7 @@ import type { Client } from "ssh2";
 
 type Handler = (protocol: unknown, channel: number, data: Buffer, ...rest: unknown[]) => void;
 
-/** The parts of ssh2 (2.0) that take a channel's data. `test/hostile/ssh-servers.test.ts` notices if they change. */
+/** The parts of ssh2 (2.1) that take a channel's data. `test/hostile/ssh-servers.test.ts` notices if they change. */
 interface Protocol {
   readonly _handlers: Record<"CHANNEL_DATA" | "CHANNEL_EXTENDED_DATA", Handler>;
 }

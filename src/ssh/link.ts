@@ -135,8 +135,8 @@ export function abandon(channel: ClientChannel): void {
 }
 
 /**
- * Makes a channel drop its unsent input when it is closed. ssh2 would wait until all of it is sent. Then a command that was given up
- * would still get its input, and one that ended without reading would keep its session on the server for good.
+ * Makes a channel drop its unsent input when it is closed. ssh2 would wait until all of it is sent, and a command that was given up
+ * would still get its input.
  */
 function closeWithoutFlushing(channel: ClientChannel): void {
   const { close } = channel;
