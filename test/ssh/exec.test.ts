@@ -125,6 +125,16 @@ describe("much data", () => {
     expect([result.code, hash.digest("hex")]).toEqual([0, sha(bytes)]);
   });
 
+  it("stays whole while the server renews the connection's keys", async () => {
+    await using renewing = await startSshd({ config: ["RekeyLimit 512K"] });
+    await using own = await connect(renewing.target(), signal);
+    const hash = createHash("sha256");
+    const onStdout = (chunk: Buffer): void => void hash.update(chunk);
+    const result = await own.exec(["cat"], { signal, stdin: bytes, collect: false, onStdout });
+    expect([result.code, hash.digest("hex")]).toEqual([0, sha(bytes)]);
+    expect(renewing.log().match(/SSH2_MSG_NEWKEYS received/g)?.length).toBeGreaterThan(2);
+  });
+
   it("waits for a listener that takes its time", async () => {
     let pending = 0;
     let most = 0;
