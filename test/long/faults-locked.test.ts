@@ -49,6 +49,8 @@ it("advises to unlock all managers when all are locked, also after one was unloc
   expect.soft(status.text).not.toMatch(/swarm unlock '?mg/);
   const one = await belt("swarm unlock mg2");
   expect.soft(one.text).toMatch(/mg2 accepted the unlock key.*are still locked.*: belt swarm unlock$/ms);
-  expect(await belt("swarm unlock")).toMatchObject({ code: 0 });
+  const all = await belt("swarm unlock");
+  const logs = await onAll("journalctl -u docker.service -o short-precise --no-pager --since -3min");
+  expect(all.code, [all.text, ...logs].join("\n\n")).toBe(0);
   await expect.poll(states, { timeout: 30_000 }).toEqual(Array(3).fill("false active"));
 });
