@@ -1,9 +1,20 @@
 /** A database whose stack file names no node, through outages and moves. Each case goes on from the last. */
 import { appendFile } from "node:fs/promises";
 import path from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
-import { deployDatabase, folderOf, must, on, patiently, pushPostgres, startClient } from "../support/database.ts";
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
+import {
+  deployDatabase,
+  folderOf,
+  must,
+  on,
+  patiently,
+  postgres,
+  pushPostgres,
+  startClient,
+} from "../support/database.ts";
+import { removeAtProvider } from "../support/remove-at-provider.ts";
 import { endingOf, managersAndWorkers, openRig, type Rig } from "../support/rig.ts";
+import { temporaryFolder } from "../support/temporary.ts";
 
 let rig: Rig;
 let client: Awaited<ReturnType<typeof startClient>>;
@@ -81,7 +92,9 @@ it("waits for its node", async () => {
   await duringOutage(home, async () => {
     await expect.poll(() => task("{{.CurrentState}}"), patiently).toContain("Pending");
     expect(await said("status", 6)).toContain(`pinned to its data on ${home}, which is down`);
-    expect(await must(rig, `service pin shop_db ${other}`, 4)).toContain("has no data");
+    const refusal = await must(rig, `service pin shop_db ${other}`, 4);
+    expect(refusal).toContain("has no data");
+    expect(refusal).toContain(`The data may be on ${home}, which cannot be asked`);
   });
   await client.expectAllRows();
 });
@@ -138,4 +151,37 @@ it("does not come back on another node after its stack was removed, until all it
   }
   await onManager(0);
   expect(await on(own, "mg1", "docker exec $(docker ps -q) cat /files/file")).toBe("precious\n");
+});
+
+it("is refused a node without its data, with the way to wherever that data is", async () => {
+  vi.stubEnv("BELT_PASSPHRASE", "a passphrase that is long enough");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await using store = await temporaryFolder();
+  await using own = await openRig("vol-way", `${managersAndWorkers(1)}backup: { to: ${store.path}, volumes: {} }\n`);
+  await must(own, "up --yes");
+  await pushPostgres(own);
+  const serve = async (name: string) => {
+    const place = `--constraint node.hostname==node1 --mount source=${name},target=/data --stop-signal SIGKILL`;
+    await on(own, "mg1", `docker service create -q --name ${name} -l belt.backup=live ${place} ${postgres} sleep 1d`);
+    await on(own, "node1", `echo ${name} >${folderOf(name)}/file`);
+  };
+  const refusal = (name: string) => must(own, `service pin ${name} mg1`, 4);
+  const follow = async (name: string) => {
+    await must(own, `${/^next: .*: (belt .*)/m.exec(await refusal(name))[1]} --yes`);
+    await must(own, `service pin ${name} mg1`);
+    expect(await on(own, "mg1", `docker exec $(docker ps -qf name=${name}) cat /data/file`)).toBe(`${name}\n`);
+  };
+  await serve("moved");
+  await follow("moved");
+
+  await serve("saved");
+  await must(own, "volume backup");
+  await serve("lost");
+  await on(own, "node1", "systemctl stop ssh.socket ssh.service");
+  expect(await refusal("saved")).toContain("it has a task on node1, whose volumes cannot be read");
+
+  await removeAtProvider(path.resolve(own.state, "../.."), own.name, "node1");
+  await expect.poll(() => must(own, "docker service ps saved"), patiently).toContain("no suitable node");
+  expect(await refusal("lost")).toContain("No other machine has that volume, and the swarm knows of no backup");
+  await follow("saved");
 });

@@ -13,6 +13,7 @@ import { isSameSpec } from "../../swarm/tasks/previous-spec.ts";
 import { releasedSpec } from "../../swarm/tasks/temporary-spec.ts";
 import { BeltError } from "../../util/errors.ts";
 import { belt } from "../../util/finding.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { noSuchName } from "../tasks/select.ts";
 import { lostByStopping } from "./anonymous.ts";
@@ -47,6 +48,13 @@ export async function pinService(context: LiveCluster, wish: ServicePin, signal:
   const refuse = (why: string | undefined, hint: string): void => {
     if (why) throw new BeltError("guard.data", `cannot pin ${service.name} to ${to.name}: ${why}`, { hint });
   };
+  if (!from && service.tasks.length > 0) {
+    const home = seen.managers.observed.machines.find(({ node }) => node?.id === service.tasks[0]?.nodeId);
+    refuse(
+      `it has a task on ${home?.name ?? "a node"}, whose volumes cannot be read`,
+      "Start or repair that machine, or wait until the swarm lists it as down. See what is wrong: belt status",
+    );
+  }
   for (const one of services) refuse(whyUnstoppable(one, from ?? to), unstoppableHint(one));
   if (from !== to) {
     const activate = `If it is drained: ${belt("swarm activate", to.name)}`;
@@ -71,9 +79,8 @@ export async function pinService(context: LiveCluster, wish: ServicePin, signal:
       ? kept.filter((mount) => has(here, mount) && !there.some(({ name }) => isSourceOf(mount, name)))
       : kept.filter((mount) => !from || has(here, mount));
     if (lacking && !wish.allowDataLoss) {
-      const move =
-        lacking.kind === "volume" ? `To take the data along: ${belt("volume move", lacking.source, to.name)}\n` : "";
-      refuse(`it has no data in the ${lacking.title}`, `${move}To start without that data: --allow-data-loss`);
+      const way = lacking.kind === "volume" ? `${wayToData(seen, lacking, from, to)}\n` : "";
+      refuse(`it has no data in the ${lacking.title}`, `${way}To start without that data: --allow-data-loss`);
     }
     for (const { message, fix } of from && !wish.allowDataLoss ? await lostByStopping(from, services, signal) : [])
       refuse(message, `${fix}\nTo start without those files: --allow-data-loss`);
@@ -94,6 +101,24 @@ export async function pinService(context: LiveCluster, wish: ServicePin, signal:
       hint: `See why: ${belt("logs", service.name)}${from ? `\nTo go back: ${belt("service pin", service.name, from.name)}` : ""}`,
     });
   return conclude(context, results, [], `belt ps ${service.name}`);
+}
+
+/** How a volume gets to a machine, by where it was found. The service's own copy counts, or else the only one. */
+function wayToData(seen: Survey, mount: SpecMount, from: VolumeHost | undefined, to: VolumeHost): string {
+  const copies = seen.hosts
+    .filter((host) => host !== to)
+    .flatMap((host) => host.volumes.map((volume) => ({ host, volume })))
+    .filter(({ volume }) => roleOf(volume) === "volume" && isSourceOf(mount, volume.name));
+  const unasked = compressNames(seen.silent.map(({ name }) => name));
+  const copy = copies.find(({ host }) => host === from) ?? (copies.length === 1 && !unasked ? copies[0] : undefined);
+  if (copy)
+    return `To take the data along: ${belt("volume move", copy.volume.name, to.name, "--from", copy.host.name)}`;
+  if (unasked) return `The data may be on ${unasked}, which cannot be asked. See what is wrong: belt status`;
+  if (copies.length > 0) return "Several machines have such a volume. Compare them: belt volume ls";
+  const backup = seen.record.backups.find(({ volume }) => isSourceOf(mount, volume));
+  if (!backup) return "No other machine has that volume, and the swarm knows of no backup.";
+  const restore = belt("volume restore", backup.volume, "--node", to.name, "--replace");
+  return `No other machine has that volume. To restore its backup: ${restore}`;
 }
 
 function withCompanions(seen: Survey, host: VolumeHost, service: Mounter): readonly Mounter[] {
