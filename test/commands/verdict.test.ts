@@ -469,6 +469,37 @@ describe("earlier crashes are no excuse", () => {
     expect(error?.message ?? world.notes()).toMatch(/^tasks of api fail on node1 since it was changed/);
   });
 
+  it.for([
+    ["a new leader", (world) => ({ ledFrom: world.now() })],
+    ["their node's return", (world) => ({ registeredAt: { [world.node("node2").id]: world.now() } })],
+  ])("if they are long past, and Docker has stamped them anew after %s", async ([_, restamped]) => {
+    await using world = await open(
+      [{ on: "node1", service: "api", constraints: onWorkers }],
+      {},
+      groupsOf("mg1", "node[1:2]"),
+    );
+    const placeOn = (name) =>
+      world.changeSwarm({
+        nodes: world
+          .swarm()
+          .nodes.map((node) => ({ ...node, availability: [name, "mg1"].includes(node.on) ? "active" : "pause" })),
+      });
+    placeOn("node1");
+    world.crash("api", ["node1", "node2"], 20_000);
+    for (const runs of [false, true, false, true]) await awaitTask(world, "node1", runs);
+    placeOn("node2");
+    await awaitTask(world, "node2", true);
+    placeOn("node1");
+    world.crash("api", ["node2"], 20_000);
+    await awaitTask(world, "node1", true);
+    await world.pass(600_000);
+    world.changeSwarm(restamped(world));
+    expect((await world.conditions()).map(({ code }) => code)).not.toContain("services.crash-loop");
+    breakRestarted(world);
+    const error = await errorOf(world.restart(["node1"]));
+    expect(error?.message ?? world.notes()).toMatch(/^tasks of api fail on node1 since it was changed/);
+  });
+
   it.for([0, 2])("if a task that had run for long crashed seconds ago, and %i did so before it", async (earlier) => {
     await using world = await open(undefined, {}, groupsOf("mg1", "node1"));
     world.crash("api", ["node1"], 120_000);

@@ -69,6 +69,27 @@ it("a label that a service needs is put back, unless the outage is allowed", asy
   });
 });
 
+it("crashes keep their times when their node reconnects", async () => {
+  await create(
+    "--detach --restart-delay 1s --constraint node.role==worker --mount type=bind,src=/srv,dst=/srv,ro",
+    "[ -e /srv/mended ] && exec /bin/busybox sleep 7777; exit 1",
+  );
+  const failures = async () => (await belt("ps api --all --json")).text.match(/"state": ?"failed"/g)?.length;
+  await expect.poll(failures).toBeGreaterThanOrEqual(3);
+  await sh("node1", "touch /srv/mended; sleep 15");
+  const mendedMs = Date.now();
+  const stamps = async () =>
+    (await sh("mg1", "docker inspect -f '{{.UpdatedAt.UnixMilli}}' $(docker service ps -q api)")).split("\n");
+  await sh("mg1", "systemctl restart docker");
+  await expect.poll(async () => Math.min(...(await stamps().catch(() => [0])))).toBeGreaterThan(mendedMs);
+
+  const { stdout } = await rig.belt("ps", "api", "--all", "--json");
+  const failed = JSON.parse(stdout).tasks.filter(({ state }) => state === "failed");
+  expect(failed.length).toBeGreaterThanOrEqual(3);
+  for (const { updatedAt } of failed) expect(Date.parse(updatedAt)).toBeLessThan(mendedMs);
+  expect((await belt("status")).text).not.toContain("crash loop");
+});
+
 it("a service that crashes for reasons of its own shows in status, and fails no command", async () => {
   await create("--detach --restart-delay 1s", "/bin/busybox sleep 3; exit 1");
   await expect

@@ -1,6 +1,6 @@
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { crashLoopsOf, watchMsOf } from "../../swarm/tasks/crash-loop.ts";
-import type { ServiceGoal, TaskDetails } from "../../swarm/tasks/evidence.ts";
+import { runsSince, type ServiceGoal, type TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { slotOf } from "../../swarm/tasks/judge.ts";
 import type { Changes } from "./damage.ts";
 import type { OwnCrash, Picture } from "./picture.ts";
@@ -45,7 +45,7 @@ export class OwnCrashes {
       );
       const longestMs = longest(
         known?.longestMs,
-        judged.good.map((task) => [slotOf(task), nowMs - task.updatedMs]),
+        judged.good.map((task) => [slotOf(task), nowMs - runsSince(task)]),
       );
       const slots = new Set([...(known?.slots ?? []), ...loops.flat().map(slotOf)]);
       const crash = { why, lives, livedMs: Math.min(...lives.values()), slots, longestMs };
@@ -98,8 +98,8 @@ export function lastingMs(goal: ServiceGoal, holdMs: number): number {
 }
 
 /** How long a running task had been up when a picture was taken, in milliseconds. */
-export function ageIn({ observed }: Picture, { updatedMs }: TaskDetails): number {
-  return leaderNow(observed) - updatedMs;
+export function ageIn({ observed }: Picture, task: TaskDetails): number {
+  return leaderNow(observed) - runsSince(task);
 }
 
 function hasOutlasted({ longestMs, livedMs }: OwnCrash, slot: string): boolean {
@@ -129,6 +129,6 @@ function lifeAround(failed: TaskDetails, tasks: readonly TaskDetails[], nowMs: n
   const next = successorOf(failed, tasks);
   if (next?.state !== "running") return next?.isEnding ? next.updatedMs - failed.updatedMs : 0;
   // The swarm forgets when an ended task began to run, so it is taken to have been as slow to start as its successor.
-  const ranMs = failed.updatedMs - failed.atMs - (next.updatedMs - next.atMs);
-  return Math.max(ranMs, nowMs - next.updatedMs);
+  const ranMs = failed.updatedMs - failed.atMs - (runsSince(next) - next.atMs);
+  return Math.max(ranMs, nowMs - runsSince(next));
 }

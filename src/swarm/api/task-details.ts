@@ -1,5 +1,6 @@
 import { z } from "zod";
 import type { TaskDetails, TaskPort } from "../tasks/evidence.ts";
+import { slotOf } from "../tasks/judge.ts";
 import { asJobTask, jobLabels } from "../tasks/migration-spec.ts";
 import type { Requests } from "./calls.ts";
 import { filtered, text } from "./values.ts";
@@ -12,7 +13,24 @@ export async function listTasks(
   filters: Readonly<Record<string, readonly string[]>>,
   signal: AbortSignal,
 ): Promise<readonly TaskDetails[]> {
-  return (await calls.list(`/tasks${filtered(filters)}`, schema, signal)).toSorted((a, b) => a.atMs - b.atMs);
+  const tasks = await calls.list(`/tasks${filtered(filters)}`, schema, signal);
+  return withTimesOfFailure(tasks.toSorted((a, b) => a.atMs - b.atMs));
+}
+
+/**
+ * Docker stamps all tasks of a node anew when the node reconnects, as after an election, so that old failures look recent. A failed
+ * task had ended, or been given up, by the time that the next one in its slot was created.
+ */
+function withTimesOfFailure(tasks: readonly TaskDetails[]): readonly TaskDetails[] {
+  const nextMs = new Map<string, number>();
+  const dated = tasks.toReversed().map((task) => {
+    const slot = `${task.serviceId} ${slotOf(task)}`;
+    const latestMs = nextMs.get(slot) ?? task.updatedMs;
+    nextMs.set(slot, task.atMs);
+    const isRetried = /failed|rejected|complete/.test(task.state);
+    return isRetried && latestMs < task.updatedMs ? { ...task, updatedMs: latestMs } : task;
+  });
+  return dated.reverse();
 }
 
 /** The engine's `Ports`, in ascending order and each once: a node reports a port for IPv4 and again for IPv6. */
@@ -51,6 +69,7 @@ const schema = z
     DesiredState: text,
     Status: z.object({
       State: text,
+      Timestamp: text,
       Err: text,
       ContainerStatus: z.object({ ContainerID: text }).nullish(),
       PortStatus: z.object({ Ports: publishedPorts }).nullish(),
@@ -81,6 +100,7 @@ const schema = z
       jobIteration: JobIteration || isMigration ? (JobIteration?.Index ?? 0) : undefined,
       atMs: Date.parse(task.CreatedAt) || 0,
       updatedMs: Date.parse(task.UpdatedAt) || 0,
+      reportedMs: Date.parse(Status.Timestamp) || undefined,
       ...(Status.PortStatus?.Ports.length ? { ports: Status.PortStatus.Ports } : {}),
     }),
   );

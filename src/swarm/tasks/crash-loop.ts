@@ -1,5 +1,5 @@
 import { visibleLine } from "../../util/text/visible.ts";
-import type { ServiceGoal, TaskDetails } from "./evidence.ts";
+import { runsSince, type ServiceGoal, type TaskDetails } from "./evidence.ts";
 import { type Judged, slotOf, type Verdict } from "./judge.ts";
 
 /** How long a new task must run before it counts as working, in milliseconds. It is Docker's default for `update_config.monitor`. */
@@ -42,7 +42,7 @@ export function crashLoopsOf(
     const isOld = slot.some(
       (task) => task.state === "shutdown" && task.updatedMs - last.updatedMs > 2 * periodMs + moveMs,
     );
-    const hasOutlived = current.state === "running" && nowMs - current.updatedMs >= Math.max(steadyMs, 1.2 * periodMs);
+    const hasOutlived = current.state === "running" && nowMs - runsSince(current) >= Math.max(steadyMs, 1.2 * periodMs);
     return periodMs > longestPeriodMs || isOld || hasOutlived ? [] : run;
   });
   return loops.filter((loop) => loop.length > 0).sort((a, b) => b.length - a.length);

@@ -55,6 +55,8 @@ export interface TaskDetails {
   /** When it was created. */
   readonly atMs: number;
   readonly updatedMs: number;
+  /** When its node reported its state, by that node's clock. */
+  readonly reportedMs?: number | undefined;
   /** The ports that its node has bound for it in host mode; absent if there are none. */
   readonly ports?: readonly TaskPort[];
 }
@@ -75,6 +77,14 @@ const endedStates = new Set(["complete", "failed", "shutdown", "rejected", "orph
 /** Whether a task is over, for whatever reason. */
 export function hasEnded({ state }: Pick<TaskDetails, "state">): boolean {
   return endedStates.has(state);
+}
+
+/**
+ * Since when a running task has run. Its `updatedMs` moves whenever its node reconnects. A node's clock that is behind makes this too
+ * early, back to the task's creation at most, so it is no proof that a new task has stayed up.
+ */
+export function runsSince({ atMs, updatedMs, reportedMs = updatedMs }: TaskDetails): number {
+  return Math.min(Math.max(atMs, reportedMs), updatedMs);
 }
 
 /** What keeps a task from running. */

@@ -94,7 +94,7 @@ export function read(state: Simulation, call: Call): unknown {
     case "distribution":
       throw new Refused(500, "dial tcp: network is unreachable");
     case "tasks":
-      return tasksMatching(swarm, filters).map(taskBody);
+      return tasksMatching(swarm, filters).map((task) => taskBody(swarm, task));
     default:
       throw new Error(`the simulated swarm has no ${path}`);
   }
@@ -433,26 +433,17 @@ function servicesBody({ services = {}, tasks = [] }: Swarm): readonly RawObject[
   });
 }
 
-function taskBody({
-  id,
-  serviceId,
-  slot,
-  nodeId,
-  template,
-  desired,
-  state,
-  error,
-  createdMs = 0,
-  sinceMs,
-  iteration,
-}: Task): RawObject {
+function taskBody({ ledFrom = 0, registeredAt = {} }: Swarm, task: Task): RawObject {
+  const { id, serviceId, slot, nodeId, template, desired, state, error, createdMs = 0, sinceMs, iteration } = task;
+  // A node reports all its tasks again in each new session. An engine that has restarted also stamps the ended ones anew.
+  const stampedMs = Math.max(sinceMs, hasEnded(task) ? (registeredAt[nodeId] ?? 0) : 0);
   const ContainerStatus = state === "pending" ? undefined : { ContainerID: `container-of-${id}` };
-  const Status = { State: state, Err: error, ContainerStatus, Timestamp: new Date(sinceMs).toISOString() };
+  const Status = { State: state, Err: error, ContainerStatus, Timestamp: new Date(stampedMs).toISOString() };
   const CreatedAt = new Date(createdMs + Number(id.replace(/\D/g, ""))).toISOString(); // no two at the same time
   return {
     ID: id,
     CreatedAt,
-    UpdatedAt: Status.Timestamp,
+    UpdatedAt: new Date(Math.max(stampedMs, nodeId ? ledFrom : 0)).toISOString(),
     ServiceID: serviceId,
     Slot: slot,
     NodeID: nodeId,

@@ -92,11 +92,13 @@ function elected(swarm: Swarm, timer: Timer): Swarm {
 }
 
 /** A machine's engine has registered anew, so the managers no longer miss it. */
-export function registered({ machines, swarms }: Simulation, name: string): Pick<Simulation, "swarms"> {
+export function registered({ machines, swarms, nowMs }: Simulation, name: string): Pick<Simulation, "swarms"> {
   const { swarmId = "", local } = machines[name] ?? {};
   const swarm = swarms[swarmId];
-  if (!swarm?.missed) return { swarms };
-  return { swarms: { ...swarms, [swarmId]: { ...swarm, missed: swarm.missed.filter((id) => id !== local?.nodeId) } } };
+  if (!swarm || !local?.nodeId) return { swarms };
+  const missed = swarm.missed?.filter((id) => id !== local.nodeId) ?? [];
+  const registeredAt = { ...swarm.registeredAt, [local.nodeId]: nowMs };
+  return { swarms: { ...swarms, [swarmId]: { ...swarm, missed, registeredAt } } };
 }
 
 function reported(node: SwarmNode, { gone = {}, ledFrom = 0, missed }: Swarm, timer: Timer): SwarmNode {

@@ -53,6 +53,8 @@ export interface Swarm {
   readonly gone?: Readonly<Record<string, number>>;
   /** The ids of nodes that registered just as their heartbeat expired. They stay down until they register again. */
   readonly missed?: readonly string[];
+  /** When an engine last registered after a restart, by the node's id. */
+  readonly registeredAt?: Readonly<Record<string, number>>;
   /** The roles that were requested, and when, by the node's id. */
   readonly roles?: Readonly<Record<string, { readonly role: SwarmNode["role"]; readonly at: number }>>;
   /** When there can be a leader again. */
