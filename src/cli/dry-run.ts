@@ -41,6 +41,7 @@ export async function runDry(outer: CliContext, run: (context: CliContext) => Pr
   } catch (error) {
     if (!stop.signal.aborted) throw error;
   }
+  if (stop.signal.reason.cause) throw stop.signal.reason.cause;
   const { would } = dryRunResult;
   if (would === undefined) throw new BeltError("internal", `${messageOf(stop.signal.reason)}; nothing was changed`);
   if (outer.globals.debug) say(outer, messageOf(stop.signal.reason));

@@ -1,4 +1,4 @@
-import { mkdir, rm, symlink } from "node:fs/promises";
+import { mkdir, readFile, rm, symlink } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { program } from "../../src/cli/program.ts";
@@ -295,6 +295,20 @@ describe("a dry run is refused like the command itself", () => {
     await shop.must("swarm leave node1 --yes");
     for (const line of ["promote", "demote", "drain", "activate", "label a=b"]) await same(`swarm ${line} node1`, 2);
     for (const line of ["restart", "restart --engine", "swarm leave"]) await same(`${line} node1`, 0);
+  });
+
+  it("for an engine's restart, although the list of operators would be written afterwards", async () => {
+    await using own = await openShop();
+    await own.must("access add ben");
+    await rm(path.join(own.path, ".belt/shop/operators.json"));
+    await own.must("stop mg2 --yes");
+    const file = await readFile(path.join(own.path, "cluster.yml"), "utf8");
+    await own.write("cluster.yml", file.replace("engine: {", "engine: { daemon: { debug: true },"));
+    for (const line of ["bootstrap mg1", "swarm init mg1"]) {
+      const [tried, real] = [await own.run(`${line} --dry-run`), await own.run(`${line} --yes`)];
+      expect([tried.code, real.code], tried.output).toEqual([4, 4]);
+      expect(tried.output).toContain(/^belt: (?:mg1: )?(.*)/m.exec(real.output)[1]);
+    }
   });
 
   it("for data on a machine, unless its loss is allowed", async () => {
