@@ -58,7 +58,7 @@ export default defineConfig({
     reporters: ["default", new Summary(leftOut, Boolean(process.env["BELT_TEST_STRICT"]))],
     // The order of files follows from the commit alone, not from the times of earlier runs.
     cache: false,
-    setupFiles: ["test/support/fixed-seed.ts"],
+    setupFiles: ["test/support/setup.ts"],
     // What tests start is this same program again and again.
     env: { NODE_COMPILE_CACHE: path.resolve(import.meta.dirname, "node_modules/.cache/beltkit-tests") },
     projects: projects.map((project) => {
