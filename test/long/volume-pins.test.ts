@@ -157,7 +157,7 @@ it("is refused a node without its data, with the way to wherever that data is", 
   vi.stubEnv("BELT_PASSPHRASE", "a passphrase that is long enough");
   onTestFinished(() => void vi.unstubAllEnvs());
   await using store = await temporaryFolder();
-  await using own = await openRig("vol-way", `${managersAndWorkers(1)}backup: { to: ${store.path}, volumes: {} }\n`);
+  await using own = await openRig("vol-way", `${managersAndWorkers(3)}backup: { to: ${store.path}, volumes: {} }\n`);
   await must(own, "up --yes");
   await pushPostgres(own);
   const serve = async (name: string) => {
@@ -184,4 +184,8 @@ it("is refused a node without its data, with the way to wherever that data is", 
   await expect.poll(() => must(own, "docker service ps saved"), patiently).toContain("no suitable node");
   expect(await refusal("lost")).toContain("No other machine has that volume, and the swarm knows of no backup");
   await follow("saved");
+
+  for (const node of ["node2", "node3"]) await on(own, node, "docker volume create lost");
+  const [, compare] = /Several machines have such a volume. Compare them: belt (.*)/.exec(await refusal("lost"));
+  expect((await must(own, compare)).match(/^(?=.*\blost\b).*\bnode[23]\b/gm)).toHaveLength(2);
 });
