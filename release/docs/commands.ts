@@ -41,6 +41,7 @@ ${optionsTable(leadingOptions)}
 Every command that changes something takes \`--dry-run\`, except \`ssh\`, \`exec\` and \`docker\`, which run commands of your own. A dry run asks
 no question. It runs the command with read-only access and ends at the first change, which \`--debug\` names. Up to there it fails as the
 command would, with the same message and exit code; those of \`up\`, \`stack deploy\` and \`stack rollback\` print the refusal and exit with 0.
+If a machine has failed by then, the dry run ends with that error, where the command would go on with the others and may exit with 3.
 It takes no lock and ignores those of other commands, and it previews an upgrade outside \`rollout.window\` too.
 
 A dry run installs nothing, so it cannot list volume backups until a machine has restic. It still refreshes apt's lists to plan an upgrade,

@@ -9,7 +9,7 @@ import { BeltError } from "./errors.ts";
 interface Scope {
   readonly stop: AbortController;
   readonly temporaryFolders: string[];
-  readonly refusals: BeltError[];
+  readonly failures: BeltError[];
   readonly isInspecting: boolean;
 }
 
@@ -17,7 +17,7 @@ const scopes = new AsyncLocalStorage<Scope | undefined>();
 
 /** Runs work that must change nothing. Its first attempt throws, and also aborts `stop`, because the work may catch the error. */
 export function readOnly<T>(stop: AbortController, work: () => T): T {
-  return scopes.run({ stop, temporaryFolders: [], refusals: [], isInspecting: false }, work);
+  return scopes.run({ stop, temporaryFolders: [], failures: [], isInspecting: false }, work);
 }
 
 /** Whether this is a dry run. Locks and bookkeeping are then skipped, since they come before a command's refusals. */
@@ -26,7 +26,7 @@ export function isReadOnly(): boolean {
 }
 
 /**
- * Ends a dry run as Ctrl-C would. The error's cause is the first refusal that the run has met, if any.
+ * Ends a dry run as Ctrl-C would. The error's cause is the first failure that the run has met, if any.
  *
  * @param change what comes next, such as "write cluster.yml".
  */
@@ -34,13 +34,13 @@ export function guardChange(change: string): void {
   const scope = scopes.getStore();
   if (!scope) return;
   const message = `the dry run ended before it could ${change}`;
-  scope.stop.abort(new BeltError("interrupted", message, { cause: scope.refusals[0] }));
+  scope.stop.abort(new BeltError("interrupted", message, { cause: scope.failures[0] }));
   scope.stop.signal.throwIfAborted();
 }
 
-/** Remembers a guard's refusal after which the command goes on, so that a later change does not make its dry run pass. */
-export function noteRefusal(error: BeltError): void {
-  if (error.code.startsWith("guard.")) scopes.getStore()?.refusals.push(error);
+/** Remembers a failure after which the command goes on, so that a later change does not make its dry run pass. */
+export function noteFailure(error: BeltError): void {
+  scopes.getStore()?.failures.push(error);
 }
 
 /** {@link guardChange} for a path on this host, unless it is in one of the run's own temporary folders. */

@@ -311,6 +311,18 @@ describe("a dry run is refused like the command itself", () => {
     }
   });
 
+  it("for a machine that does not answer, although the list of operators would be written afterwards", async () => {
+    await using own = await openShop();
+    await own.must("access add ben");
+    await rm(path.join(own.path, ".belt/shop/operators.json"));
+    changeWorld(own.path, ({ machines }) => ({
+      machines: { ...machines, node1: { ...machines["node1"], isSilent: true } },
+    }));
+    const failed = { code: 1, output: expect.stringContaining("belt: node1 does not answer") };
+    for (const line of ["bootstrap node1 --dry-run", "bootstrap node[1:2] --dry-run", "bootstrap node1"])
+      expect(await own.run(line), line).toMatchObject(failed);
+  });
+
   it("for data on a machine, unless its loss is allowed", async () => {
     const { volumes, paths } = kinds["a named volume"];
     changeWorld(shop.path, ({ machines }) => ({

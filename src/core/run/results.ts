@@ -1,7 +1,7 @@
 import type { Effect, NodeState, Phase } from "../../state/events.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import type { MachineName } from "../../util/names.ts";
-import { noteRefusal } from "../../util/read-only.ts";
+import { noteFailure } from "../../util/read-only.ts";
 import { type ClusterContext, emit } from "../context.ts";
 import { stateBy } from "../observe/node-state.ts";
 
@@ -89,7 +89,7 @@ export class RunResults {
   report(machine: MachineName, phase: Phase, error: BeltError): void {
     this.failures.push({ machine, phase, error });
     this.#failed.add(machine);
-    noteRefusal(error);
+    noteFailure(error);
     const hint = error.hint === undefined ? {} : { hint: error.hint };
     emit(this.#context, { event: "phase-failed", machine, phase, code: error.code, message: error.message, ...hint });
   }
