@@ -12,6 +12,8 @@ export const limits = {
   alert: 180,
   /** For the alert about a node that keeps going down to end. It lasts until the node has been steady for ten minutes. */
   flapping: 660,
+  /** For the alert about a test container that did not run to end. The watcher tries another every five minutes. */
+  testContainer: 480,
   /** For any command. */
   command: 360,
   /** For a command to end after a wait that ran up to that limit, or past it. */

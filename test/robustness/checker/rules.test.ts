@@ -55,7 +55,7 @@ function soundHistory() {
 const silence = (service, ...probes) => probes.map((probe) => (probe.answers[service] = []));
 const longOutage = (h) => silence("db", ...[h.add, h.backup, h.rm].flatMap(({ before, after }) => [before, after]));
 const complain = ({ checks }, about) => checks.map((check) => Object.assign(check, { code: 6, complaints: [about] }));
-const alert = (h, at, state, key = "machine node1") => h.alerts.push({ at, state, key });
+const alert = (h, at, state, key = "machine node1", condition = "") => h.alerts.push({ at, state, key, condition });
 const advised = (entry) => Object.assign(entry, { step: { ...entry.step, advice: 0 } });
 const leaveDown = (h) => (h.end.after.machines.node2.node = "down active worker");
 
@@ -86,6 +86,7 @@ const cases = [
   [6, "no alert is open", longOutage, (h) => [alert(h, 250, "begins"), alert(h, 400, "ends")]],
   [6, "is open, but", (h) => alert(h, 10, "begins"), (h) => alert(h, 150, "ends")],
   [6, '"services 1" is open', (h) => [alert(h, 10, "begins", "services 1"), alert(h, 250, "ends", "services 1")], (h) => h.add.after.services.web.push("CMD-SHELL false")],
+  [6, '"machine node2" is open', (h) => alert(h, 10, "begins", "machine node2", "the attempt to start node2 failed: no container runs on node2"), (h) => alert(h, 450, "ends", "machine node2")],
   [6, '"flapping node1" is open', (h) => alert(h, 10, "begins", "flapping node1"), (h) => alert(h, 650, "ends", "flapping node1")],
   [7, "a dry run changed", (h) => (h.rm.dryRun.after.state.volumes = "2"), (h) => h.rm.troubles.push("power cut")],
   [7, "its dry run passes", (h) => (h.evacuate.command.code = 4), (h) => (h.evacuate.dryRun.code = 4)],

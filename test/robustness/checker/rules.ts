@@ -115,8 +115,9 @@ export const rules: Readonly<Record<string, Rule>> = {
     for (const service of outages(after))
       if (open.length === 0 && recent.every((one) => outages(one.after).includes(service)))
         yield `${service} does not answer, and no alert is open`;
-    for (const { key, at } of open) {
-      const since = key.startsWith("flapping ") ? spanning(limits.flapping) : recent;
+    for (const { key, at, condition } of open) {
+      const usual = /failed: no container runs/.test(condition) ? limits.testContainer : limits.alert;
+      const since = spanning(key.startsWith("flapping ") ? limits.flapping : usual);
       if (at < since[0]?.after.at && since.every((one) => isWhole(one.after) && one.troubles.length === 0))
         yield `the alert "${key}" is open, but the cluster is whole`;
     }
