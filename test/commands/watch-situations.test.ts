@@ -233,6 +233,26 @@ describe("a setting under which no container runs", () => {
       outcome: "node1 is back, and a test container ran on it",
     });
   });
+
+  it("is tried again after five minutes, although commands keep taking the lock", async () => {
+    await using cluster = await openWatched(small);
+    await using _ = cluster.ann.watch();
+    const { files } = cluster.world().machines.node1;
+    cluster.set("node1", { files: { ...files, "/etc/docker/daemon.json": btoa('{"log-driver":"fluentd"}') } });
+    cluster.powerOff("node1");
+    await cluster.minutes(7);
+    expect(cluster.alerts.at(-1)).toContain("failed: no container runs on node1");
+    cluster.set("node1", { files });
+    const holder = { fence: 99, host: "ci", pid: 1, startTime: "", boot: "", user: "ci", since: "", beatMs: 0 };
+    for (const owner of ["a", "b", "c"]) {
+      // Each lease expires after a minute.
+      const lease = JSON.stringify({ ...holder, owner, command: "belt stack deploy" });
+      cluster.changeSwarm(({ labels }) => ({ labels: { ...labels, "belt.lock": lease } }));
+      await cluster.minutes(2);
+    }
+    expect(cluster.ann.reports.filter((one) => one.endsWith("is changing the cluster"))).toHaveLength(3);
+    expect(cluster.sent.at(-1)).toMatchObject({ state: "ends", key: "machine node1" });
+  });
 });
 
 describe("nothing starves", () => {

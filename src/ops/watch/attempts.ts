@@ -102,14 +102,21 @@ interface Seen {
   readonly faultsOf: (name: string) => readonly FindingReport[];
   readonly watcherId: string;
   readonly timers: Timers;
+  /** Whether a command holds the lock. Nothing is concluded then. */
+  readonly isBusy: boolean;
 }
 
 /** Looks at what became of the attempts. A machine is repaired once its node is ready and a container has run on it. */
 export async function conclusionsOf(
   context: Pick<ClusterContext, "sessions" | "spec">,
-  { record, watched, faultsOf, watcherId, timers }: Seen,
+  { record, watched, faultsOf, watcherId, timers, isBusy }: Seen,
   signal: AbortSignal,
 ): Promise<readonly Conclusion[]> {
+  if (isBusy) {
+    // Or a deploy every few minutes would put the next test container off for good.
+    timers.carryOver((key) => key.startsWith("probe "));
+    return [];
+  }
   const found = Object.entries(record.attempts).map(async ([name, attempt]): Promise<Conclusion | undefined> => {
     const { id, action, by, failure } = attempt;
     const subject = watched.find(({ desired }) => desired.name === name);

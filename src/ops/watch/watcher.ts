@@ -246,7 +246,7 @@ export class Watcher implements AsyncDisposable {
     if (repair) this.#upkeep.giveWay();
     const turn = { context, manager, faultsOf: this.#faultsOf };
     const looking = { ...turn, record: seen.record, watched, watcherId: this.#id, timers: this.#timers };
-    const conclusions = busy ? [] : await conclusionsOf(context, looking, signal);
+    const conclusions = await conclusionsOf(context, { ...looking, isBusy: busy !== "" }, signal);
     await this.#repairer.conclude(turn, conclusions, signal);
     const record = await this.#keepRecord(seen, { watched, wrong, isStale: conclusions.length > 0 }, signal);
     await this.#outbox.noteOwn(context, { conditions: new Map(), lasts: () => false });
