@@ -232,6 +232,26 @@ it("deploys a one-shot with a port, unless it is labelled as a server", async ()
   expect((await failure({ web: web({ "belt.kind": "server" }) })).message).toContain("expected to keep running");
 });
 
+describe("a release whose tasks crash after 20 s, while its update goes on", () => {
+  const rest = { deploy: { replicas: 2, update_config: { delay: "18s", failure_action: "continue" } } };
+  beforeEach(async () => {
+    await deploy({ web: app(1, rest) });
+    await world.wait(600_000);
+    changeSwarm(() => ({
+      behaviors: [{ image: "localhost:1/app:2", crash: "task: non-zero exit (1)", runMs: 20_000 }],
+    }));
+  });
+
+  it("fails, although all of them run for 5 s between the crashes", async () => {
+    expect((await failure({ web: app(2, rest) })).message).toContain("its tasks keep failing");
+  });
+
+  it("succeeds if the next task outlives the one that crashed", async () => {
+    waiting.looks[50] = () => changeSwarm(() => ({ behaviors: [] }));
+    expect(await deploy({ web: app(2, rest) })).toMatch(/shop_web\.1 on \w+: it ended with exit code 1/);
+  });
+});
+
 it("names the old tasks that outlast a deploy", async () => {
   const rest = { stop_grace_period: "1h", deploy: { update_config: { order: "start-first" } } };
   changeSwarm(() => ({ behaviors: [{ image: "localhost:1/app:1", stopMs: 3_600_000 }] }));

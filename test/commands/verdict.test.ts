@@ -552,6 +552,43 @@ describe("earlier crashes are no excuse", () => {
   });
 });
 
+describe("replicas that ran for long, and whose successors crash on every machine after the hold", () => {
+  const workers = ["node1", "node2", "node3", "node4", "node5"];
+  async function openDoomed(count, seconds) {
+    const tasks = workers.slice(0, count).map((on) => ({ on, service: "api", constraints: onWorkers }));
+    const world = await open(tasks, {}, groupsOf("mg1", "node[1:5]"));
+    await world.pass(600_000);
+    const spares = world.swarm().tasks.map(({ id }) => id);
+    world.changeSwarm({ behaviors: [{ serviceId: "id-api", crash: exit1, runMs: seconds * 1000, spares }] });
+    return world;
+  }
+
+  it.for([
+    [1, 10, 5],
+    [1, 25, 5],
+    [1, 15, 1],
+    [3, 25, 5],
+  ])("stop a rollout: %i of them, after %i s, with a task history of %i", async ([count, seconds, history]) => {
+    await using world = await openDoomed(count, seconds);
+    world.changeSwarm({ spec: { ...world.swarm().spec, Orchestration: { TaskHistoryRetentionLimit: history } } });
+    const error = await errorOf(world.restart(workers, { holdMs: 8000 }));
+    expect(error?.message ?? world.notes()).toMatch(/^node\d is back, but (api runs|the new tasks of api have not)/);
+    expect(world.news()).not.toContain("restart node5");
+    expect(world.notes()).not.toContain("ended by itself");
+  });
+
+  it("only delay it if the next task outlives the one that crashed", async () => {
+    await using world = await openDoomed(1, 25);
+    world.watch(() => {
+      if (!world.swarm().tasks.some(({ state }) => state === "failed")) return;
+      world.watch(() => {});
+      world.crash("api", []);
+    });
+    expect(await errorOf(world.restart(workers, { holdMs: 8000 }))).toBeUndefined();
+    expect(world.notes()).toContain("the new tasks of api have not stayed up for 38 s");
+  });
+});
+
 describe("no command fails for", () => {
   const two = [
     { on: "node1", service: "api", constraints: onWorkers },

@@ -35,10 +35,10 @@ export class Changes {
   readonly rolledOut = new Set<string>();
   /** The tasks that the swarm had written off, and that had long been running when the command came to their machine, by id. */
   readonly stillServed = new Set<string>();
-  readonly #operations = new Map<string, Set<Operation>>();
+  readonly #operations = new Map<string, Operation[]>();
 
   add({ operation, on }: Pick<OpenIntent, "on" | "operation">): void {
-    this.#operations.set(on, (this.#operations.get(on) ?? new Set()).add(operation));
+    this.#operations.set(on, [...(this.#operations.get(on) ?? []), operation]);
   }
 
   get subjects(): readonly string[] {
@@ -48,7 +48,7 @@ export class Changes {
   /** Whether the subject had one of these operations; any, if none is named. */
   has(subject: string, ...operations: readonly Operation[]): boolean {
     const done = this.#operations.get(subject);
-    return done !== undefined && (operations.length === 0 || operations.some((one) => done.has(one)));
+    return done !== undefined && (operations.length === 0 || operations.some((one) => done.includes(one)));
   }
 
   /** Whether the machine was removed, and not made again. */
@@ -58,12 +58,12 @@ export class Changes {
 
   /** Whether the machine itself was changed, and not only its node's entry in the swarm. */
   hasDisturbed(machine: string): boolean {
-    return (
-      this.#operations
-        .get(machine)
-        ?.values()
-        .some((one) => one !== "update") ?? false
-    );
+    return this.#operations.get(machine)?.some((one) => one !== "update") ?? false;
+  }
+
+  /** How many operations the subject has had so far. */
+  count(subject: string): number {
+    return this.#operations.get(subject)?.length ?? 0;
   }
 }
 

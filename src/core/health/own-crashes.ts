@@ -1,12 +1,9 @@
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { crashLoopsOf, watchMsOf } from "../../swarm/tasks/crash-loop.ts";
+import { crashLoopsOf, marginMs, watchMsOf } from "../../swarm/tasks/crash-loop.ts";
 import { runsSince, type ServiceGoal, type TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { slotOf } from "../../swarm/tasks/judge.ts";
 import type { Changes } from "./damage.ts";
 import type { OwnCrash, Picture } from "./picture.ts";
-
-/** By how much a task must have outlived the wait for its proof, so that its successor is expected to pass it, in milliseconds. */
-const marginMs = 30_000;
 
 /**
  * Collects the crashes that a command cannot have caused: those on machines that it had not disturbed. It remembers them, because
@@ -16,15 +13,23 @@ export class OwnCrashes {
   /** `lives` has the {@link lifeAround} each own failure, by task id. */
   readonly #seen = new Map<string, OwnCrash & { readonly lives: ReadonlyMap<string, number> }>();
 
-  /** The own crashes of the services that are still crashing, by service id. The picture must precede the next change. */
-  in({ observed, services }: Picture, changes: Changes): ReadonlyMap<string, OwnCrash> {
+  /**
+   * The own crashes of the services that are still crashing, by service id. The picture must precede the next change.
+   *
+   * @param isCaused tells the failures that the command is known to have caused, wherever they happened.
+   */
+  in(
+    { observed, services }: Picture,
+    changes: Changes,
+    isCaused: (task: TaskDetails) => boolean,
+  ): ReadonlyMap<string, OwnCrash> {
     const nowMs = leaderNow(observed);
     const machines = new Map(observed.nodes?.map((node) => [node.id, machineNameOf(node)]));
     const machineOf = ({ nodeId }: TaskDetails): string => machines.get(nodeId) ?? "";
     const isFirst = changes.subjects.length === 0;
     // A node that is gone may have been removed by this command.
     const isOwn = (task: TaskDetails): boolean =>
-      isFirst || (machines.has(task.nodeId) && !changes.hasDisturbed(machineOf(task)));
+      isFirst || (machines.has(task.nodeId) && !changes.hasDisturbed(machineOf(task)) && !isCaused(task));
     const found = new Map<string, OwnCrash>();
     for (const judged of services.judged) {
       const { id } = judged.service;

@@ -6,6 +6,7 @@ import { querySwarm } from "../observe/query-swarm.ts";
 import type { Changes } from "./damage.ts";
 import { OwnCrashes } from "./own-crashes.ts";
 import { type Picture, type PictureContext, takePicture, whyUnseen } from "./picture.ts";
+import { Relapses } from "./relapses.ts";
 
 /** How long a wait uses one answer of a cloud's balancer or a DNS service, in milliseconds: they limit their calls. */
 const reuseMs = 5000;
@@ -16,11 +17,13 @@ export class PictureSource {
   readonly #changes: Changes;
   readonly #endings = new Map<string, Ending>();
   readonly #ownCrashes = new OwnCrashes();
+  readonly #relapses: Relapses;
   #earlier: Picture["services"] | undefined;
 
   constructor(context: PictureContext, changes: Changes) {
     this.#context = context;
     this.#changes = changes;
+    this.#relapses = new Relapses(changes);
   }
 
   /** A picture without the DNS records. @param balancer its state, if that is not to be asked. */
@@ -40,15 +43,19 @@ export class PictureSource {
     };
     const known = { endings: this.#endings, earlier: this.#earlier, balancer: Promise.resolve(balancer) };
     const picture = await takePicture(context, observed, known, signal);
-    if (whyUnseen(picture) === undefined) this.#earlier = picture.services;
-    return picture;
+    if (whyUnseen(picture) !== undefined) return picture;
+    this.#earlier = picture.services;
+    return { ...picture, relapses: this.#relapses.in(picture) };
   }
 
   /** A picture to compare later ones with. It gets a second try, because an election may begin between its requests. */
   async baseline(withSwarm: boolean, signal: AbortSignal): Promise<Picture> {
     const first = await this.take(withSwarm, signal);
     const picture = first.services.error ? await this.take(withSwarm, signal) : first;
-    return { ...picture, ownCrashes: this.#ownCrashes.in(picture, this.#changes) };
+    return {
+      ...picture,
+      ownCrashes: this.#ownCrashes.in(picture, this.#changes, (task) => this.#relapses.explains(task)),
+    };
   }
 
   async records(maxAgeMs: number, signal: AbortSignal): Promise<Picture["records"]> {

@@ -1,5 +1,6 @@
 import type { DnsTarget } from "../../providers/dns/dns.ts";
 import type { ResourceProblem } from "../../providers/resources/resource.ts";
+import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import type { ClusterContext } from "../context.ts";
 import { machinesIn, type Observed } from "../observe/observed.ts";
 import type { ResourceContext } from "../resources/scope.ts";
@@ -17,6 +18,16 @@ export interface Picture {
   readonly records?: RecordsStatus | undefined;
   /** By service id. Only a picture that is taken before a change has them. */
   readonly ownCrashes?: ReadonlyMap<string, OwnCrash>;
+  /** By service id. Only a picture that is taken during a command has them. */
+  readonly relapses?: ReadonlyMap<string, readonly Relapse[]>;
+}
+
+/** A replica that had run for long until the command restarted it, and has crashed since. */
+export interface Relapse {
+  /** The task that it had before the command. */
+  readonly original: TaskDetails;
+  /** How long its next task must stay up, in milliseconds. */
+  readonly proofMs: number;
 }
 
 /** A crash loop that the running command has not caused. */
@@ -72,4 +83,10 @@ export async function takePicture(
 /** Why a picture has nothing of the swarm's services; `undefined` if it has them. */
 export function whyUnseen({ observed, services }: Pick<Picture, "observed" | "services">): string | undefined {
   return observed.nodes ? services.error : (observed.swarmError ?? "no manager answers");
+}
+
+/** Tells the tasks that run and are meant to. */
+export function upIn({ observed: { nodes = [] } }: Pick<Picture, "observed">): (task: TaskDetails) => boolean {
+  const alive = new Set(nodes.flatMap(({ id, status }) => (status === "down" ? [] : id)));
+  return ({ state, isEnding, nodeId }) => state === "running" && !isEnding && alive.has(nodeId);
 }

@@ -9,7 +9,7 @@ import { visibleLine } from "../../util/text/visible.ts";
 import { type Comparison, type Damage, isBroken, requested, retiredNodes } from "./damage.ts";
 import { LoneCrash } from "./lone-crash.ts";
 import { ageIn, crashingIn, endedAlone, lastingMs } from "./own-crashes.ts";
-import type { Picture } from "./picture.ts";
+import { type Picture, upIn } from "./picture.ts";
 import { writtenOff } from "./written-off.ts";
 
 /** A service that has lost tasks, or has new ones that have yet to stay up. */
@@ -106,8 +106,15 @@ export class ServiceWatch {
     const { id, name, goal } = judged.service;
     const counts = (task: TaskDetails): boolean => !ignored?.has(slotOf(task));
     const stranded = this.#stranded(judged, look).filter(counts);
-    const ran = before.services.tasks.get(id)?.filter(wasUp).filter(counts) ?? [];
-    const had = (ignored ? slotsIn(ran) : (this.#ran.get(id) ?? 0)) + slotsIn(stranded);
+    // A replica that has relapsed is compared with the task that it had before the command, whichever step has ended that.
+    const relapses = (this.#ran.has(id) && now.relapses?.get(id)) || [];
+    const proofs = new Map(relapses.map(({ original, proofMs }) => [slotOf(original), proofMs]));
+    const ran = [
+      ...(before.services.tasks.get(id) ?? []).filter((task) => wasUp(task) && !proofs.has(slotOf(task))),
+      ...relapses.map(({ original }) => original),
+    ].filter(counts);
+    const seen = ignored || relapses.length > 0 ? slotsIn(ran) : 0;
+    const had = Math.max(seen, ignored ? 0 : (this.#ran.get(id) ?? 0)) + slotsIn(stranded);
     if (had === 0 || goal.isJob || goal.kind === "run") return undefined;
     const old = [...ran, ...stranded];
     const running = now.services.tasks.get(id)?.filter(isUp).filter(counts) ?? [];
@@ -116,8 +123,9 @@ export class ServiceWatch {
     // A global service wants nothing of a node that is away, or that no longer fits.
     const least = !goal.isGlobal ? 0 : isStep ? had : goal.isOptional ? 0 : 1;
     const should = Math.max(least, Math.min(had, judged.desired - (ignored?.size ?? 0)));
-    const watchMs = watchMsOf(goal);
-    const steady = running.filter((task) => oldIds.has(task.id) || ageMs(task) >= watchMs);
+    const watchMs = (task: TaskDetails): number => Math.max(watchMsOf(goal), proofs.get(slotOf(task)) ?? 0);
+    const isSteady = (task: TaskDetails): boolean => oldIds.has(task.id) || ageMs(task) >= watchMs(task);
+    const { steady = [], young = [] } = Object.groupBy(running, (task) => (isSteady(task) ? "steady" : "young"));
     const finished = [...judged.good, ...judged.unclear].filter(({ state }) => state !== "running");
     if (slotsIn([...steady, ...finished]) >= should) return undefined;
 
@@ -128,8 +136,8 @@ export class ServiceWatch {
     const excuse = isUnplaced && isRetired ? requested : undefined;
     const fix = belt("ps", name);
     if (slotsIn([...running, ...finished]) >= should) {
-      const message = `the new tasks of ${name} have not stayed up for ${watchMs / 1000} s`;
-      const provenInMs = watchMs - Math.min(...running.flatMap((task) => (oldIds.has(task.id) ? [] : ageMs(task))));
+      const message = `the new tasks of ${name} have not stayed up for ${Math.ceil(Math.max(...young.map(watchMs)) / 1000)} s`;
+      const provenInMs = Math.max(...young.map((task) => watchMs(task) - ageMs(task)));
       const finding = warning("services.short", name, message, fix);
       return { damage: { finding, state: "unproven", provenInMs, excuse, lack }, lost };
     }
@@ -214,12 +222,6 @@ export class ServiceWatch {
       return "it is being updated";
     return lost.some((task) => changes.has(this.#machineOf(task))) ? undefined : "its machines were not changed";
   }
-}
-
-/** Tells the tasks that run and are meant to. */
-export function upIn({ observed: { nodes = [] } }: Pick<Picture, "observed">): (task: TaskDetails) => boolean {
-  const alive = new Set(nodes.flatMap(({ id, status }) => (status === "down" ? [] : id)));
-  return ({ state, isEnding, nodeId }) => state === "running" && !isEnding && alive.has(nodeId);
 }
 
 function idsOf(tasks: readonly TaskDetails[]): ReadonlySet<string> {

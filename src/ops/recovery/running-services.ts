@@ -1,7 +1,6 @@
 import type { LiveCluster } from "../../core/context.ts";
-import { whyUnseen } from "../../core/health/picture.ts";
+import { upIn, whyUnseen } from "../../core/health/picture.ts";
 import { graceMs } from "../../core/health/recovery.ts";
-import { upIn } from "../../core/health/service-damage.ts";
 import { servicesStatus } from "../../core/health/services.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn } from "../../core/observe/observed.ts";

@@ -9,8 +9,8 @@ import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import type { LiveService } from "../../swarm/stacks/live.ts";
 import { container, isJob, isMigration, modeOf, nameOf, replicasOf, valueAt } from "../../swarm/stacks/spec.ts";
-import { steadyMs } from "../../swarm/tasks/crash-loop.ts";
-import { hasEnded, type Obstacle } from "../../swarm/tasks/evidence.ts";
+import { proofAfterCrash, steadyMs } from "../../swarm/tasks/crash-loop.ts";
+import { hasEnded, type Obstacle, runsSince } from "../../swarm/tasks/evidence.ts";
 import { unclearText, type Verdict, whyOverrun } from "../../swarm/tasks/judge.ts";
 import { roomFixFor } from "../../swarm/tasks/no-node.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
@@ -88,6 +88,12 @@ class Course {
   readonly old: readonly string[];
   /** When each task was first seen in each of its states. */
   readonly #seenMs = new Map<string, number>();
+  /** For how long the youngest of the tasks that its update replaces had been running; 0 if there are none. */
+  readonly #formerMs: number;
+  /** Since when each task that was seen running has run, by the leader's clock. */
+  readonly #ranSince = new Map<string, number>();
+  /** How long its tasks must stay up because of a crash. */
+  #proofMs = 0;
   #blockedMs: number | undefined;
   #firstSpec: RawObject | undefined;
   #same = { as: "", sinceMs: 0 };
@@ -103,6 +109,8 @@ class Course {
     const { before, written } = awaited;
     const tasks = before.tasks.get(before.services.find((one) => one.name === name)?.id ?? "") ?? [];
     this.old = written.get(name)?.restarts ? tasks.map(({ id }) => id) : [];
+    const starts = (this.old.length > 0 && before.verdicts.get(name)?.good.map(runsSince)) || [];
+    this.#formerMs = starts.length > 0 ? (awaited.managers.observed.leaderNowMs ?? 0) - Math.max(...starts) : 0;
     for (const { id, state } of tasks)
       if (/failed|rejected|complete/.test(state) || this.old.includes(id)) this.#knownFailures.add(id);
   }
@@ -120,6 +128,7 @@ class Course {
     if (this.culprit?.state === "pending") this.culprit = undefined;
     const fresh = verdict.failures.filter(({ id }) => !this.#knownFailures.has(id));
     for (const { id } of fresh) this.#knownFailures.add(id);
+    this.#seeLives(verdict.good, fresh);
     const as = `${verdict.state} ${verdict.good.map(({ id }) => id).join()}`;
     if (as !== this.#same.as) this.#same = { as, sinceMs: nowMs };
     const sameMs = nowMs - this.#same.sinceMs;
@@ -146,7 +155,7 @@ class Course {
     const isBetweenRuns = this.remarks.size > 0 && verdict.good.every(({ state }) => state === "complete");
     const isOver = modeOf(service.spec).endsWith("Job") || isBetweenRuns;
     const isChanged = this.#awaited.written.has(this.name) || this.#troubledMs !== undefined;
-    if (isSettled(verdict) && (isOver || sameMs >= Math.max(steadyMs, isChanged ? monitorMs : 0))) {
+    if (isSettled(verdict) && (isOver || sameMs >= Math.max(steadyMs, this.#proofMs, isChanged ? monitorMs : 0))) {
       [this.state, this.#troubledMs, this.culprit] = ["steady", undefined, undefined];
       return;
     }
@@ -174,6 +183,15 @@ class Course {
 
   get progress(): string {
     return `${this.name} ${this.verdict?.good.length ?? 0}/${this.verdict?.desired ?? "?"}`;
+  }
+
+  /** Tasks that crash some time after each start pass a wait that is shorter than that. */
+  #seeLives(good: readonly TaskDetails[], failures: readonly TaskDetails[]): void {
+    for (const task of good) this.#ranSince.getOrInsert(task.id, runsSince(task));
+    for (const task of failures.filter(({ state }) => state === "failed")) {
+      const lifeMs = runsSince(task) - (this.#ranSince.get(task.id) ?? runsSince(task));
+      this.#proofMs = Math.max(this.#proofMs, proofAfterCrash(lifeMs, this.#formerMs) ?? 0);
+    }
   }
 
   /** The swarm keeps the failed tasks of earlier releases, which say nothing about this one. */

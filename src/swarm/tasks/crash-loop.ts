@@ -13,6 +13,22 @@ export function watchMsOf({ monitorMs = 0 }: ServiceGoal): number {
   return Math.min(Math.max(steadyMs, monitorMs), longestMonitorMs);
 }
 
+/** By how much one task must outlive another, or a wait, for that to be no chance, in milliseconds. */
+export const marginMs = 30_000;
+
+/** A task that crashes later than this was not doomed from its start, in milliseconds. Its successor's proof fits into every wait. */
+const doomedMs = 120_000;
+
+/**
+ * How long a task must stay up after its predecessor, which a change had started, was seen to crash. `undefined` if that crash is no
+ * evidence against the change. All in milliseconds.
+ *
+ * @param formerMs how long the task that the change ended had been running.
+ */
+export function proofAfterCrash(lifeMs: number, formerMs: number): number | undefined {
+  return lifeMs <= Math.min(doomedMs, formerMs - marginMs) ? 1.5 * lifeMs : undefined;
+}
+
 /** Failures that are further apart are no loop, in milliseconds. */
 const longestPeriodMs = 3_600_000;
 

@@ -128,11 +128,11 @@ class Round {
       this.#set(task, { state: "complete", ranMs: runMs });
   }
 
-  #behaviorOf({ serviceId, slot, nodeId, template }: Task): typeof usual {
+  #behaviorOf({ id, serviceId, slot, nodeId, template }: Task): typeof usual {
     if (!this.#swarm.behaviors?.length) return usual;
     const own = { serviceId, slot, nodeId, image: Object(template["ContainerSpec"]).Image };
     const matches = (one: Behavior): boolean =>
-      Object.entries(own).every(([key, value]) => (one[key] ?? value) === value);
+      !one.spares?.includes(id) && Object.entries(own).every(([key, value]) => (one[key] ?? value) === value);
     return Object.assign({}, usual, ...(this.#swarm.behaviors ?? []).filter(matches));
   }
 

@@ -145,6 +145,8 @@ export interface Behavior {
   readonly slot?: number;
   readonly nodeId?: string;
   readonly image?: string;
+  /** The ids of the tasks that it leaves out. */
+  readonly spares?: readonly string[];
   /** Why their node rejects them as soon as it gets them, even while they wait for their turn. */
   readonly refusal?: string;
   /** Why they fail to start. */
