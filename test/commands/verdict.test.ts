@@ -181,6 +181,36 @@ it("a later crash shows as a crash loop with the change before it, until a task 
   expect(await world.conditions()).toEqual([]);
 });
 
+describe("a crash loop is", () => {
+  const isReported = async (world) => (await world.conditions()).some(({ code }) => code === "services.crash-loop");
+  /** Ends the task of api with an error after it has run for so many seconds, and waits for its successor. */
+  async function endAfter(world, seconds, error) {
+    await world.pass(seconds * 1000);
+    changeTask(world, "node1", { state: "failed", error, sinceMs: world.now() });
+    await world.pass(8000);
+  }
+  const [terminated, lost] = ["task: non-zero exit (143)", "task: non-zero exit (255)"];
+
+  it.for([
+    ["not three restarts of the engine or the machine", 300, [terminated, "No such container: api.1.x", lost], false],
+    ["three crashes that are as far apart", 300, [exit1, "task: non-zero exit (137)", exit1], true],
+    ["three failed health checks", 300, Array(3).fill(`${terminated}: dockerexec: unhealthy container`), true],
+    ["a program that keeps exiting with 255 soon after its start", 20, [lost, lost, lost], true],
+  ])("%s", async ([_, seconds, errors, isLoop]) => {
+    await using world = await open(undefined, {}, groupsOf("mg1", "node1"));
+    for (const error of errors) await endAfter(world, seconds, error);
+    expect(await isReported(world)).toBe(isLoop);
+  });
+
+  it("not revived by a later restart", async () => {
+    await using world = await open(undefined, {}, groupsOf("mg1", "node1"));
+    for (let count = 0; count < 3; count++) await endAfter(world, 20, exit1);
+    expect(await isReported(world)).toBe(true);
+    await endAfter(world, 600, terminated);
+    expect(await isReported(world)).toBe(false);
+  });
+});
+
 it("refuses to drop a label that a service needs, and puts it back if the guard was lifted", async () => {
   const withLabel = groupsOf("mg1", "node1").replace("role: worker", "role: worker, labels: { disk: ssd }");
   await using world = await open(

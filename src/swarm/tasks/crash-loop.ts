@@ -54,9 +54,12 @@ export function crashLoopsOf(
     const [last, previous] = run.toReversed();
     if (!current || !last) return [];
     const periodMs = previous ? last.updatedMs - previous.updatedMs : 0;
-    // A move or an update may cut a task short before it has failed.
+    // A move, an update or a restart of the engine may cut a task short before it has crashed.
     const isOld = slot.some(
-      (task) => task.state === "shutdown" && task.updatedMs - last.updatedMs > 2 * periodMs + moveMs,
+      (task) =>
+        /shutdown|failed/.test(task.state) &&
+        !failed.has(task) &&
+        task.updatedMs - last.updatedMs > 2 * periodMs + moveMs,
     );
     const hasOutlived = current.state === "running" && nowMs - runsSince(current) >= Math.max(steadyMs, 1.2 * periodMs);
     return periodMs > longestPeriodMs || isOld || hasOutlived ? [] : run;
@@ -67,10 +70,28 @@ export function crashLoopsOf(
 /** From how many failures in a row on a replica is reported to be in a crash loop. */
 const loopFailures = 3;
 
+/** How a task fails when its engine or its machine is restarted. Exit code 137 may also mean a lack of memory, so it stays a crash. */
+const stopError = /^(No such container\b|task: non-zero exit \((143|255)\)$)/;
+
+/** Restarts do not follow each other faster than this, in milliseconds. */
+const restartMs = 60_000;
+
+/** The failures that no restart of an engine or a machine explains. */
+function crashesAmong(failures: readonly TaskDetails[]): readonly TaskDetails[] {
+  return [...Map.groupBy(failures, slotOf).values()].flatMap((slot) =>
+    slot.filter(
+      ({ error, updatedMs }, index) =>
+        !stopError.test(error) ||
+        [slot[index - 1], slot[index + 1]].some((other) => other && Math.abs(other.updatedMs - updatedMs) < restartMs),
+    ),
+  );
+}
+
 /** The failures of a service's longest crash loop; none if that is too short to report. */
 export function longestLoop(judged: Judged, tasks: readonly TaskDetails[], nowMs: number): readonly TaskDetails[] {
+  const failures = crashesAmong(judged.failures);
   // A task that ends with 0 and is started again is how many run a periodic job.
-  const loop = crashLoopsOf(judged, tasks, nowMs)[0]?.filter(({ state }) => state === "failed") ?? [];
+  const loop = crashLoopsOf({ failures }, tasks, nowMs)[0]?.filter(({ state }) => state === "failed") ?? [];
   return loop.length < loopFailures || judged.service.goal.isJob ? [] : loop;
 }
 
