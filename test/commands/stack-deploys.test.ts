@@ -250,6 +250,19 @@ describe("a release whose tasks crash after 20 s, while its update goes on", () 
     waiting.looks[50] = () => changeSwarm(() => ({ behaviors: [] }));
     expect(await deploy({ web: app(2, rest) })).toMatch(/shop_web\.1 on \w+: it ended with exit code 1/);
   });
+
+  it("succeeds with a warning if only that takes longer than the timeout", async () => {
+    waiting.looks[50] = () => changeSwarm(() => ({ behaviors: [] }));
+    const warnings = [];
+    await deploy({ web: app(2, rest) }, { timeoutMs: 62_000, onWarning: (text) => warnings.push(text) });
+    expect(warnings).toEqual([
+      expect.stringMatching(/shop_web .* has crashed after 2\d s, and it is too early to tell/),
+    ]);
+  });
+
+  it("fails if the timeout ends while a task is missing", async () => {
+    expect((await failure({ web: app(2, rest) }, { timeoutMs: 25_000 })).message).toContain("within 25 s");
+  });
 });
 
 it("names the old tasks that outlast a deploy", async () => {

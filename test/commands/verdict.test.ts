@@ -184,8 +184,9 @@ it("a later crash shows as a crash loop with the change before it, until a task 
 describe("a crash loop is", () => {
   const isReported = async (world) => (await world.conditions()).some(({ code }) => code === "services.crash-loop");
   /** Ends the task of api with an error after it has run for so many seconds, and waits for its successor. */
-  async function endAfter(world, seconds, error) {
+  async function endAfter(world, seconds, error, isRestart = true) {
     await world.pass(seconds * 1000);
+    if (isRestart) world.changeSwarm({ registeredAt: { [world.node("node1").id]: world.now() - 2000 } });
     changeTask(world, "node1", { state: "failed", error, sinceMs: world.now() });
     await world.pass(8000);
   }
@@ -200,6 +201,12 @@ describe("a crash loop is", () => {
     await using world = await open(undefined, {}, groupsOf("mg1", "node1"));
     for (const error of errors) await endAfter(world, seconds, error);
     expect(await isReported(world)).toBe(isLoop);
+  });
+
+  it("a program that seldom exits as if it were stopped, on a node that stays connected", async () => {
+    await using world = await open(undefined, {}, groupsOf("mg1", "node1"));
+    for (const error of [terminated, lost, terminated]) await endAfter(world, 300, error, false);
+    expect(await isReported(world)).toBe(true);
   });
 
   it("not revived by a later restart", async () => {
@@ -584,10 +591,10 @@ describe("earlier crashes are no excuse", () => {
 
 describe("replicas that ran for long, and whose successors crash on every machine after the hold", () => {
   const workers = ["node1", "node2", "node3", "node4", "node5"];
-  async function openDoomed(count, seconds) {
+  async function openDoomed(count, seconds, ageMs = 600_000) {
     const tasks = workers.slice(0, count).map((on) => ({ on, service: "api", constraints: onWorkers }));
     const world = await open(tasks, {}, groupsOf("mg1", "node[1:5]"));
-    await world.pass(600_000);
+    await world.pass(ageMs);
     const spares = world.swarm().tasks.map(({ id }) => id);
     world.changeSwarm({ behaviors: [{ serviceId: "id-api", crash: exit1, runMs: seconds * 1000, spares }] });
     return world;
@@ -615,7 +622,29 @@ describe("replicas that ran for long, and whose successors crash on every machin
       world.crash("api", []);
     });
     expect(await errorOf(world.restart(workers, { holdMs: 8000 }))).toBeUndefined();
-    expect(world.notes()).toContain("the new tasks of api have not stayed up for 38 s");
+    expect(world.notes()).toContain("the new tasks of api have not stayed up for 38 s after a crash");
+    expect(world.notes()).not.toContain("too early to tell");
+  });
+
+  describe("and after more than two minutes", () => {
+    async function restartAround(ageMs) {
+      await using world = await openDoomed(1, 150, ageMs);
+      const error = await errorOf(world.restart(workers, { holdMs: 100_000 }));
+      return { error, notes: world.notes() };
+    }
+
+    it("stop a rollout at the second crash", async () => {
+      const { error, notes } = await restartAround(86_400_000);
+      expect(error?.message ?? notes).toMatch(
+        /api runs 0 of 1|the new tasks of api have not stayed up for 22\d s after/,
+      );
+    });
+
+    it("are named at its end if the first task had not run much longer", async () => {
+      const { error, notes } = await restartAround(120_000);
+      expect(error).toBeUndefined();
+      expect(notes).toMatch(/a task of api that this command started has crashed after 15\d s, .* belt ps api/);
+    });
   });
 });
 

@@ -90,6 +90,15 @@ it("crashes keep their times when their node reconnects", async () => {
   expect((await belt("status")).text).not.toContain("crash loop");
 });
 
+it("a program that exits once a minute as if it were stopped is in a crash loop, until its engine restarts", async () => {
+  await create("--detach --restart-delay 1s --constraint node.role==worker", "/bin/busybox sleep 62; exit 143");
+  const status = async () => (await belt("status")).text;
+  await expect.poll(status, { timeout: 300_000, interval: 10_000 }).toContain("is in a crash loop");
+  await sh("node1", "systemctl restart docker");
+  await expect.poll(() => runsOn("node1")).toBe(1);
+  expect(await status()).not.toContain("crash loop");
+});
+
 it("a service that crashes for reasons of its own shows in status, and fails no command", async () => {
   await create("--detach --restart-delay 1s", "/bin/busybox sleep 3; exit 1");
   await expect

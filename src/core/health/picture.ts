@@ -22,12 +22,14 @@ export interface Picture {
   readonly relapses?: ReadonlyMap<string, readonly Relapse[]>;
 }
 
-/** A replica that had run for long until the command restarted it, and has crashed since. */
+/** A replica that has crashed since the command restarted it, and whose present task has yet to outlive that crash. */
 export interface Relapse {
   /** The task that it had before the command. */
   readonly original: TaskDetails;
-  /** How long its next task must stay up, in milliseconds. */
+  /** How long its next task must stay up, in milliseconds; 0 if the crash is no evidence against the command. */
   readonly proofMs: number;
+  /** How long the longest-lived of its crashed tasks ran, in milliseconds. */
+  readonly lifeMs: number;
 }
 
 /** A crash loop that the running command has not caused. */

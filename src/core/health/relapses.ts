@@ -1,9 +1,11 @@
 import type { SwarmService } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { proofAfterCrash } from "../../swarm/tasks/crash-loop.ts";
+import { outlivingMs, proofAfterCrash } from "../../swarm/tasks/crash-loop.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { slotOf } from "../../swarm/tasks/judge.ts";
 import { isOwnerUpdating } from "../../swarm/tasks/moving.ts";
+import { belt } from "../../util/finding.ts";
+import { visibleLine } from "../../util/text/visible.ts";
 import type { Changes } from "./damage.ts";
 import { ageIn } from "./own-crashes.ts";
 import { type Picture, type Relapse, upIn } from "./picture.ts";
@@ -18,7 +20,8 @@ interface Replica {
   successor?: { readonly task: TaskDetails; readonly changeCount: number } | undefined;
   /** The version of its service in the previous picture. */
   version?: SwarmService["version"];
-  proofMs?: number;
+  /** Absent once a task has outlived the crashes. */
+  crashes?: Pick<Relapse, "lifeMs" | "proofMs">;
   hasRelapsed?: boolean;
 }
 
@@ -58,9 +61,7 @@ export class Relapses {
       );
       this.#replicas.set(service.id, followed);
       const open = followed.flatMap((one) =>
-        one.proofMs !== undefined && tasksOf(one).some(({ isEnding }) => !isEnding)
-          ? { original: one.original, proofMs: one.proofMs }
-          : [],
+        one.crashes && tasksOf(one).some(({ isEnding }) => !isEnding) ? { original: one.original, ...one.crashes } : [],
       );
       if (open.length > 0) found.set(service.id, open);
     }
@@ -94,18 +95,14 @@ export class Relapses {
       const hasCrashed = now
         ? now.state === "failed"
         : service.version === replica.version && service.update !== "running";
-      const lifeMs = ageIn(picture, successor.task) - (now ? ageIn(picture, now) : 0);
-      const proofMs = hasCrashed ? proofAfterCrash(lifeMs, replica.ageMs) : undefined;
-      if (proofMs !== undefined) {
-        replica.proofMs = Math.max(replica.proofMs ?? 0, proofMs);
-        replica.hasRelapsed = true;
-      }
-      if (hasCrashed) replica.successor = undefined;
+      if (hasCrashed) noteCrash(replica, ageIn(picture, successor.task) - (now ? ageIn(picture, now) : 0));
     }
     const task = tasks.findLast((one) => isUp(one) && one.id !== original.id);
     if (task && task.id !== successor?.task.id)
       replica.successor = { task, changeCount: this.#changes.count(machineOf(task)) };
-    if (task && ageIn(picture, task) >= (replica.proofMs ?? 0)) delete replica.proofMs;
+    const { crashes } = replica;
+    if (task && crashes && ageIn(picture, task) >= (crashes.proofMs || outlivingMs(crashes.lifeMs)))
+      delete replica.crashes;
     replica.version = service.version;
     return true;
   }
@@ -113,6 +110,23 @@ export class Relapses {
   #hasChanged({ name }: SwarmService): boolean {
     return this.#changes.has(`service ${name}`);
   }
+}
+
+function noteCrash(replica: Replica, lifeMs: number): void {
+  const { crashes, ageMs } = replica;
+  const proofMs = proofAfterCrash(lifeMs, ageMs, crashes !== undefined);
+  replica.crashes = {
+    lifeMs: Math.max(crashes?.lifeMs ?? 0, lifeMs),
+    proofMs: Math.max(crashes?.proofMs ?? 0, proofMs ?? 0),
+  };
+  replica.hasRelapsed ||= proofMs !== undefined;
+  replica.successor = undefined;
+}
+
+/** What to say when a command ends before a service has outlived a crash. */
+export function unprovenText(name: string, lifeMs: number): string {
+  const crash = `a task of ${visibleLine(name)} that this command started has crashed after ${Math.round(lifeMs / 1000)} s`;
+  return `${crash}, and it is too early to tell whether the next will last; to follow it: ${belt("ps", name)}`;
 }
 
 function replicasIn({ picture, isUp }: Look): Map<string, readonly Replica[]> {

@@ -107,7 +107,7 @@ export class ServiceWatch {
     const counts = (task: TaskDetails): boolean => !ignored?.has(slotOf(task));
     const stranded = this.#stranded(judged, look).filter(counts);
     // A replica that has relapsed is compared with the task that it had before the command, whichever step has ended that.
-    const relapses = (this.#ran.has(id) && now.relapses?.get(id)) || [];
+    const relapses = (this.#ran.has(id) && now.relapses?.get(id)?.filter(({ proofMs }) => proofMs > 0)) || [];
     const proofs = new Map(relapses.map(({ original, proofMs }) => [slotOf(original), proofMs]));
     const ran = [
       ...(before.services.tasks.get(id) ?? []).filter((task) => wasUp(task) && !proofs.has(slotOf(task))),
@@ -136,7 +136,8 @@ export class ServiceWatch {
     const excuse = isUnplaced && isRetired ? requested : undefined;
     const fix = belt("ps", name);
     if (slotsIn([...running, ...finished]) >= should) {
-      const message = `the new tasks of ${name} have not stayed up for ${Math.ceil(Math.max(...young.map(watchMs)) / 1000)} s`;
+      const seconds = Math.ceil(Math.max(...young.map(watchMs)) / 1000);
+      const message = `the new tasks of ${name} have not stayed up for ${seconds} s${relapses.length > 0 ? " after a crash" : ""}`;
       const provenInMs = Math.max(...young.map((task) => watchMs(task) - ageMs(task)));
       const finding = warning("services.short", name, message, fix);
       return { damage: { finding, state: "unproven", provenInMs, excuse, lack }, lost };

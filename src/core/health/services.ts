@@ -90,7 +90,7 @@ export async function serviceFindings(
   const obstacles =
     unwell.length > 0 ? await obstaclesByService(context, { observed, unwell, tasks, nowMs }, signal) : undefined;
   const findingsFor = (one: Judged) => findingsOf(one, observed, obstacles?.get(one.service.id));
-  const loops = judged.map((one) => longestLoop(one, tasks.get(one.service.id) ?? [], nowMs));
+  const loops = judged.map((one) => longestLoop(one, tasks.get(one.service.id) ?? [], observed.nodes ?? [], nowMs));
   if (loops.every(({ length }) => length === 0)) return judged.flatMap(findingsFor);
   const changeBefore = await (await import("./last-change.ts")).lastChanges(context, observed, signal);
   return judged.flatMap((one, index) => {

@@ -14,6 +14,7 @@ import { lastingMs } from "./own-crashes.ts";
 import type { Picture, PictureContext } from "./picture.ts";
 import { PictureSource } from "./picture-source.ts";
 import { awaitRecovery, graceMs, type Judgement, type Recovery } from "./recovery.ts";
+import { unprovenText } from "./relapses.ts";
 import { restoreNodes, roleFix } from "./take-back.ts";
 import type { TrafficWatch } from "./traffic-damage.ts";
 import { writtenOff } from "./written-off.ts";
@@ -147,6 +148,7 @@ export class ChangeVerdict {
       ? await this.recovery({ before, stage: "end", ms: steadyMs }, signal)
       : await this.#require({ before, stage: "end" }, signal);
     if (damages.some(isBroken)) this.#note(`now ${damageText(damages.filter(isBroken))}`);
+    this.#mentionRelapses(before, now);
     for (const message of evictedFromData({ before, now })) this.#note(message);
     for (const port of damages.length > 0 ? [] : (this.#traffic?.gaps ?? []))
       this.#note(
@@ -157,6 +159,14 @@ export class ChangeVerdict {
     const unseen = before.services.error ?? before.observed.swarmError;
     if (unseen) this.#note(`the services were not checked: ${unseen}`);
     await this.#mentionOldLacks(before, now, signal);
+  }
+
+  /** Names the crashes that came too late, or after too young a task, to be held against the command. */
+  #mentionRelapses({ ownCrashes }: Picture, { services, relapses }: Picture): void {
+    for (const { id, name } of services.judged.map(({ service }) => service)) {
+      const lives = relapses?.get(id)?.map(({ lifeMs }) => lifeMs);
+      if (lives && !ownCrashes?.has(id)) this.#note(unprovenText(name, Math.max(...lives)));
+    }
   }
 
   /** Names the services that lacked tasks before and still do. Under a frozen engine, such tasks may have served until now. */

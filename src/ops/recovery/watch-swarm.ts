@@ -191,7 +191,7 @@ async function check(context: LiveCluster, givenUp: ReadonlySet<string>, signal:
         ...demotedManagers(context.spec, new Map(observed.machines.map((view) => [view.name, view]))),
         ...short.map(({ service, ready, desired }) => `service ${service.name}: ${ready} of ${desired} tasks run`),
         ...judged.flatMap((one) => {
-          const loop = isShort(one) ? [] : longestLoop(one, tasks.get(one.service.id) ?? [], nowMs);
+          const loop = isShort(one) ? [] : longestLoop(one, tasks.get(one.service.id) ?? [], work.nodes, nowMs);
           return loop.length > 0 ? loopText(one.service.name, loop) : [];
         }),
         ...judged.flatMap(({ service, unclear }) => (unclear.length > 0 ? unclearText(service.name) : [])),

@@ -1,5 +1,6 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
 import { awaitsHealth, obstaclesOf, type Suspect, suspectsAmong } from "../../core/health/obstacles.ts";
+import { unprovenText } from "../../core/health/relapses.ts";
 import type { OpenSwarm } from "../../core/observe/open-swarm.ts";
 import type { Held } from "../../core/run/under-lock.ts";
 import { goalOf } from "../../swarm/api/goal.ts";
@@ -92,8 +93,10 @@ class Course {
   readonly #formerMs: number;
   /** Since when each task that was seen running has run, by the leader's clock. */
   readonly #ranSince = new Map<string, number>();
-  /** How long its tasks must stay up because of a crash. */
-  #proofMs = 0;
+  /** How long its tasks must stay up because of a crash, and how long the crashed task ran. */
+  #proof = { ms: 0, lifeMs: 0 };
+  /** Whether it would be steady without that. */
+  #lacksOnlyProof = false;
   #blockedMs: number | undefined;
   #firstSpec: RawObject | undefined;
   #same = { as: "", sinceMs: 0 };
@@ -121,7 +124,7 @@ class Course {
     const verdict = verdicts.get(this.name);
     const when = typeof this.#awaited.scope === "string" ? "during the deploy" : "meanwhile";
     if (!service || !verdict) return this.#fail(`someone removed the service ${when}`);
-    [this.service, this.verdict, this.slotsDue] = [service, verdict, undefined];
+    [this.service, this.verdict, this.slotsDue, this.#lacksOnlyProof] = [service, verdict, undefined, false];
     if (verdict.state === "overrun") return this.#fail("");
     this.#seeComing(tasks.get(service.id) ?? []);
     // Why a task had no node says nothing once it has one.
@@ -155,7 +158,8 @@ class Course {
     const isBetweenRuns = this.remarks.size > 0 && verdict.good.every(({ state }) => state === "complete");
     const isOver = modeOf(service.spec).endsWith("Job") || isBetweenRuns;
     const isChanged = this.#awaited.written.has(this.name) || this.#troubledMs !== undefined;
-    if (isSettled(verdict) && (isOver || sameMs >= Math.max(steadyMs, this.#proofMs, isChanged ? monitorMs : 0))) {
+    this.#lacksOnlyProof = isSettled(verdict) && (isOver || sameMs >= Math.max(steadyMs, isChanged ? monitorMs : 0));
+    if (this.#lacksOnlyProof && (isOver || sameMs >= this.#proof.ms)) {
       [this.state, this.#troubledMs, this.culprit] = ["steady", undefined, undefined];
       return;
     }
@@ -181,6 +185,13 @@ class Course {
       this.#fail(verdict.state === "unplaced" ? "" : "its tasks keep failing");
   }
 
+  /** The time for the proof is belt's own demand, and so fails no deploy that is late. Returns what to warn of instead. */
+  waiveProof(): string | undefined {
+    if (this.state !== "troubled" || !this.#lacksOnlyProof) return undefined;
+    this.state = "steady";
+    return unprovenText(this.name, this.#proof.lifeMs);
+  }
+
   get progress(): string {
     return `${this.name} ${this.verdict?.good.length ?? 0}/${this.verdict?.desired ?? "?"}`;
   }
@@ -190,7 +201,8 @@ class Course {
     for (const task of good) this.#ranSince.getOrInsert(task.id, runsSince(task));
     for (const task of failures.filter(({ state }) => state === "failed")) {
       const lifeMs = runsSince(task) - (this.#ranSince.get(task.id) ?? runsSince(task));
-      this.#proofMs = Math.max(this.#proofMs, proofAfterCrash(lifeMs, this.#formerMs) ?? 0);
+      const ms = proofAfterCrash(lifeMs, this.#formerMs) ?? 0;
+      if (ms > this.#proof.ms) this.#proof = { ms, lifeMs };
     }
   }
 
@@ -277,6 +289,11 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
     const found = await obstaclesOf(context, { observed, suspects, calls: managers.calls }, signal);
     for (const course of courses) course.learn(found, clock.elapsed(), calmMs);
   };
+  const finishIfSteady = ({ name, state }: Course): void => {
+    const { work } = unfinished.get(name) ?? {};
+    if (state === "steady" && work !== undefined && unfinished.delete(name))
+      emit(context, { event: "work-finished", work, effect: "changed" });
+  };
   const what = (): string =>
     `tasks of ${open()
       .map(({ progress }) => progress)
@@ -297,9 +314,7 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
       course.see(sample, nowMs, calmMs);
       course.suspect(sample, nowMs);
       for (const message of [...course.remarks].slice(told)) emit(context, { event: "note", message });
-      const { work } = unfinished.get(course.name) ?? {};
-      if (course.state === "steady" && work !== undefined && unfinished.delete(course.name))
-        emit(context, { event: "work-finished", work, effect: "changed" });
+      finishIfSteady(course);
     }
     if (
       courses.some(
@@ -335,6 +350,13 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
     return false;
   });
   const isOver = await (awaited.aside?.(waiting) ?? waiting);
+  for (const course of isOver ? [] : open()) {
+    const message = course.waiveProof();
+    if (message === undefined) continue;
+    emit(context, { event: "note", message });
+    awaited.onWarning?.(message);
+    finishIfSteady(course);
+  }
   if (open().length === 0) {
     const stopping = courses.flatMap((course) => stillRunning(course, sample, nodes)).join(", ");
     if (stopping !== "")

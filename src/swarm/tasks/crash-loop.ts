@@ -1,4 +1,5 @@
 import { visibleLine } from "../../util/text/visible.ts";
+import type { SwarmNode } from "../engine.ts";
 import { runsSince, type ServiceGoal, type TaskDetails } from "./evidence.ts";
 import { type Judged, slotOf, type Verdict } from "./judge.ts";
 
@@ -16,17 +17,27 @@ export function watchMsOf({ monitorMs = 0 }: ServiceGoal): number {
 /** By how much one task must outlive another, or a wait, for that to be no chance, in milliseconds. */
 export const marginMs = 30_000;
 
-/** A task that crashes later than this was not doomed from its start, in milliseconds. Its successor's proof fits into every wait. */
+/** One crash that comes later than this may be an accident, in milliseconds. */
 const doomedMs = 120_000;
+
+/** A service that crashes at random seldom has two tasks in a row that live this many times shorter than the one before. */
+const shorterBy = 10;
+
+/** How long a task must stay up to show that it does not share the fate of one that crashed after `lifeMs`. */
+export function outlivingMs(lifeMs: number): number {
+  return 1.5 * lifeMs;
+}
 
 /**
  * How long a task must stay up after its predecessor, which a change had started, was seen to crash. `undefined` if that crash is no
  * evidence against the change. All in milliseconds.
  *
  * @param formerMs how long the task that the change ended had been running.
+ * @param isRepeated whether the replica has crashed before, since that change.
  */
-export function proofAfterCrash(lifeMs: number, formerMs: number): number | undefined {
-  return lifeMs <= Math.min(doomedMs, formerMs - marginMs) ? 1.5 * lifeMs : undefined;
+export function proofAfterCrash(lifeMs: number, formerMs: number, isRepeated = false): number | undefined {
+  const latestMs = Math.max(doomedMs, isRepeated ? formerMs / shorterBy : 0);
+  return lifeMs <= Math.min(latestMs, formerMs - marginMs) ? outlivingMs(lifeMs) : undefined;
 }
 
 /** Failures that are further apart are no loop, in milliseconds. */
@@ -77,19 +88,28 @@ const stopError = /^(No such container\b|task: non-zero exit \((143|255)\)$)/;
 const restartMs = 60_000;
 
 /** The failures that no restart of an engine or a machine explains. */
-function crashesAmong(failures: readonly TaskDetails[]): readonly TaskDetails[] {
+function crashesAmong(failures: readonly TaskDetails[], nodes: readonly SwarmNode[]): readonly TaskDetails[] {
+  // The leader stamps a node whenever its engine reconnects.
+  const connectedMs = (id: string): number =>
+    nodes.find((node) => node.id === id)?.updatedMs ?? Number.POSITIVE_INFINITY;
   return [...Map.groupBy(failures, slotOf).values()].flatMap((slot) =>
     slot.filter(
-      ({ error, updatedMs }, index) =>
+      ({ error, updatedMs, nodeId }, index) =>
         !stopError.test(error) ||
+        updatedMs - connectedMs(nodeId) >= restartMs ||
         [slot[index - 1], slot[index + 1]].some((other) => other && Math.abs(other.updatedMs - updatedMs) < restartMs),
     ),
   );
 }
 
 /** The failures of a service's longest crash loop; none if that is too short to report. */
-export function longestLoop(judged: Judged, tasks: readonly TaskDetails[], nowMs: number): readonly TaskDetails[] {
-  const failures = crashesAmong(judged.failures);
+export function longestLoop(
+  judged: Judged,
+  tasks: readonly TaskDetails[],
+  nodes: readonly SwarmNode[],
+  nowMs: number,
+): readonly TaskDetails[] {
+  const failures = crashesAmong(judged.failures, nodes);
   // A task that ends with 0 and is started again is how many run a periodic job.
   const loop = crashLoopsOf({ failures }, tasks, nowMs)[0]?.filter(({ state }) => state === "failed") ?? [];
   return loop.length < loopFailures || judged.service.goal.isJob ? [] : loop;

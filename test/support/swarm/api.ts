@@ -402,6 +402,7 @@ function nodeBody({ manager, resources, ...node }: SwarmNode, { versionOf }: Cal
   return {
     ID: node.id,
     Version: { Index: node.version },
+    UpdatedAt: new Date(Math.max(swarm.ledFrom ?? 0, swarm.registeredAt?.[node.id] ?? 0)).toISOString(),
     Spec: { Labels: node.labels, Role: node.role, Availability: node.availability },
     Description: {
       ...tlsOf(swarm, node.status === "down" ? rootOf(swarm) : comingRootOf(swarm)),
