@@ -614,16 +614,27 @@ describe("replicas that ran for long, and whose successors crash on every machin
     expect(world.notes()).not.toContain("ended by itself");
   });
 
-  it("only delay it if the next task outlives the one that crashed", async () => {
+  it.for([5, 290])(
+    "only delay it if the next task, which starts %i s later, outlives the one that crashed",
+    async (delay) => {
+      await using world = await openDoomed(1, 25);
+      restartTasks(world, { Condition: "any", Delay: delay * 1e9 });
+      world.watch(() => {
+        if (!world.swarm().tasks.some(({ state }) => state === "failed")) return;
+        world.watch(() => {});
+        world.crash("api", []);
+      });
+      expect(await errorOf(world.restart(workers, { holdMs: 8000 }))).toBeUndefined();
+      expect(world.notes()).toContain("the new tasks of api have not stayed up for 38 s after a crash");
+      expect(world.notes()).not.toContain("too early to tell");
+    },
+  );
+
+  it("stop it if that late task crashes too", async () => {
     await using world = await openDoomed(1, 25);
-    world.watch(() => {
-      if (!world.swarm().tasks.some(({ state }) => state === "failed")) return;
-      world.watch(() => {});
-      world.crash("api", []);
-    });
-    expect(await errorOf(world.restart(workers, { holdMs: 8000 }))).toBeUndefined();
-    expect(world.notes()).toContain("the new tasks of api have not stayed up for 38 s after a crash");
-    expect(world.notes()).not.toContain("too early to tell");
+    restartTasks(world, { Condition: "any", Delay: 290e9 });
+    const error = await errorOf(world.restart(workers, { holdMs: 8000 }));
+    expect(error?.message).toMatch(/^node\d is back, but api runs 0 of 1 tasks: .*exit \(1\)/);
   });
 
   describe("and after more than two minutes", () => {

@@ -93,7 +93,11 @@ export async function awaitRecovery(
   const watchMs = Math.max(steadyMs, ...before.services.judged.map(({ service }) => watchMsOf(service.goal)));
   const ms = recovery.ms ?? recoveryMs + holdMs + Math.max(holdMs, watchMs);
   const pauseMs = before.balancer || holdMs > 0 ? 1000 : 500;
-  const everyMs = (): number => Math.min(pauseMs, ...last.damages.flatMap(({ provenInMs }) => provenInMs ?? []));
-  await poll(deps, { ms, everyMs, what }, signal, isDecided);
+  const proofsMs = (): readonly number[] => last.damages.flatMap(({ provenInMs }) => provenInMs ?? []);
+  const everyMs = (): number => Math.min(pauseMs, ...proofsMs());
+  const isOver = await poll(deps, { ms, everyMs, what }, signal, isDecided);
+  // The proof after a crash is belt's own demand, so tasks that are running get the time for it. From now on, any failure decides.
+  if (!isOver && recovery.ms === undefined && proofsMs().length > 0)
+    await poll(deps, { ms: Math.max(...proofsMs()) + steadyMs, everyMs, what }, signal, isDecided);
   return last;
 }
