@@ -57,6 +57,7 @@ const longOutage = (h) => silence("db", ...[h.add, h.backup, h.rm].flatMap(({ be
 const complain = ({ checks }, about) => checks.map((check) => Object.assign(check, { code: 6, complaints: [about] }));
 const alert = (h, at, state, key = "machine node1", condition = "") => h.alerts.push({ at, state, key, condition });
 const advised = (entry) => Object.assign(entry, { step: { ...entry.step, advice: 0 } });
+const warnOf = (h, node) => (h.restore.command.output = `shop_db was last seen running on ${node}, which is down`);
 const leaveDown = (h) => (h.end.after.machines.node2.node = "down active worker");
 
 /** The rule, what it must say, how the history is doctored, and a circumstance that makes the same history sound again. */
@@ -71,6 +72,8 @@ const cases = [
   [1, "dns www answered before", (h) => [silence("dns www", h.evacuate.after), Object.assign(h.evacuate.command, { line: "rm node2 --copy-volumes" })], (h) => (h.evacuate.command.line = "rm lb1 --copy-volumes")],
   [1, "lb1 answered before", (h) => silence("lb1", h.up.after), (h) => (h.up.step.meanwhile = { fault: "power cut" })],
   [2, "1 acknowledged rows", (h) => h.evacuate.after.missingRows.push(350), (h) => (h.evacuate.command.line += " --allow-data-loss")],
+  [2, "1 acknowledged rows", (h) => [h.up.after.missingRows.push(550), warnOf(h, "node2")], (h) => warnOf(h, "node1")],
+  [2, "1 acknowledged rows", (h) => [h.end.after.missingRows.push(650), warnOf(h, "node1"), h.up.after.answers.db.fill("node2")], (h) => h.up.after.answers.db.fill("node1")],
   [2, "empty database", (h) => h.emptyDatabase.push(310), (h) => (h.rm.step.meanwhile = { fault: "machine destroyed", machine: "node1" })],
   [3, "lacks 1 older rows", (h) => h.restore.after.missingRows.push(150, 250), (h) => h.restore.after.missingRows.shift()],
   [3, "cannot be restored", (h) => (h.restore.command.code = 1), (h) => h.restore.troubles.push("store stalls")],

@@ -21,6 +21,17 @@ type Rule = (entry: Entry, past: readonly Entry[], history: History) => Iterable
 
 const restoresInPlace = /^volume restore (?!.*--as)/;
 
+/**
+ * Whether clients get the data of a restore only after the entry with this index. A restore cannot stop the database on a node that
+ * is down, so they may stay with that one for a while. belt must have warned of it.
+ */
+function isRestoredAfter(index: number, past: readonly Entry[]): boolean {
+  const restore = past.findLastIndex((one) => attempted(one, restoresInPlace));
+  if (restore < 0) return false;
+  const isNamed = (machine: string) => past[restore].command.output.includes(`last seen running on ${machine},`);
+  return past.slice(restore, index + 1).every(({ after }) => !after.missingRows || after.answers.db.some(isNamed));
+}
+
 /** What belt promises. Rule 1 comes first. */
 export const rules: Readonly<Record<string, Rule>> = {
   *"A command that succeeds has done no harm"({ step, command, before, after, troubles }, _, { world }) {
@@ -41,8 +52,7 @@ export const rules: Readonly<Record<string, Rule>> = {
     if (since.some((one) => isDestroyed(one) || attempted(one, /--allow-data-loss|^down|^(volume|disk) rm/))) return;
     const lost = after.missingRows.filter((row) => !last.missingRows.includes(row));
     if (emptyDatabase.some((at) => at > last.at && at <= after.at)) yield "a client wrote to an empty database";
-    else if (lost.length > 0 && !since.some((one) => attempted(one, restoresInPlace)))
-      yield `${lost.length} acknowledged rows are missing`;
+    else if (lost.length > 0 && !isRestoredAfter(read, past)) yield `${lost.length} acknowledged rows are missing`;
   },
 
   *"A reported backup restores the rows from before it began"(entry, past) {
