@@ -23,6 +23,8 @@ export interface Played extends AsyncDisposable {
   endState(): Promise<Result["end"]>;
   /** The name of each volume, once for each machine that has it. */
   volumes(): Promise<readonly string[]>;
+  /** Why tasks have failed, from the engines' logs: the swarm forgets that with their services. */
+  taskErrors(): Promise<string>;
 }
 
 /** The folder with a release's scripts, their files and their results. */
@@ -64,6 +66,10 @@ services=$(belt docker service ls --format '{{.Name}} {{.Replicas}}')
 [ -z "$services" ] || while read -r name replicas; do
   belt docker service inspect --format "service ${serviceFormat} $replicas" "$name" </dev/null
 done <<<"$services"`;
+
+const taskErrors = `for name in $(belt docker node ls --format '{{.Hostname}}'); do
+  belt ssh "$name" -- journalctl --unit docker --grep 'fatal task error' --lines 100 --quiet
+done; true`;
 
 /** Starts a service that keeps crashing as soon as there is a swarm, and ends it for the steps that report on all services. */
 const crashing = {
@@ -123,6 +129,7 @@ export async function play(checkout: string, release: string, script: string): P
       const commands = running.map(({ name }) => `belt --host ${name} docker volume ls --quiet`);
       return linesOf(await bash(commands.join(" && "), cwd));
     },
+    taskErrors: () => bash(taskErrors, cwd).catch(String),
     [Symbol.asyncDispose]: () => opened.disposeAsync(),
   };
 }

@@ -17,6 +17,7 @@ export function replay(script: string, among: readonly string[] = releases): voi
         const recorded: Result = JSON.parse(await readFile(resultFile(release, script), "utf8"));
         const expected = recorded.steps.map((step) => laterEndings[step] ?? step);
         const differing = played.outputs.filter((_, index) => played.steps[index] !== expected[index]);
+        if (differing.length > 0) differing.push(await played.taskErrors());
         expect(played.steps, [release, ...differing].join("\n")).toEqual(expected);
         await expect.poll(played.endState, { interval: 1000, message: output }).toEqual(recorded.end);
       }
