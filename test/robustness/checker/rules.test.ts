@@ -74,6 +74,7 @@ const cases = [
   [2, "1 acknowledged rows", (h) => h.evacuate.after.missingRows.push(350), (h) => (h.evacuate.command.line += " --allow-data-loss")],
   [2, "1 acknowledged rows", (h) => [h.up.after.missingRows.push(550), warnOf(h, "node2")], (h) => warnOf(h, "node1")],
   [2, "1 acknowledged rows", (h) => [h.end.after.missingRows.push(650), warnOf(h, "node1"), h.up.after.answers.db.fill("node2")], (h) => h.up.after.answers.db.fill("node1")],
+  [2, "1 acknowledged rows", (h) => [h.up.after.missingRows.push(150, 550), warnOf(h, "node1")], (h) => h.up.after.missingRows.shift()],
   [2, "empty database", (h) => h.emptyDatabase.push(310), (h) => (h.rm.step.meanwhile = { fault: "machine destroyed", machine: "node1" })],
   [3, "lacks 1 older rows", (h) => h.restore.after.missingRows.push(150, 250), (h) => h.restore.after.missingRows.shift()],
   [3, "cannot be restored", (h) => (h.restore.command.code = 1), (h) => h.restore.troubles.push("store stalls")],

@@ -22,14 +22,17 @@ type Rule = (entry: Entry, past: readonly Entry[], history: History) => Iterable
 const restoresInPlace = /^volume restore (?!.*--as)/;
 
 /**
- * Whether clients get the data of a restore only after the entry with this index. A restore cannot stop the database on a node that
- * is down, so they may stay with that one for a while. belt must have warned of it.
+ * The time from which rows may vanish after the entry with this index, because of a restore. A restore cannot stop the database on a
+ * node that is down, so clients may stay with that one for a while. belt must have warned of it, and the backup's rows must be there.
  */
-function isRestoredAfter(index: number, past: readonly Entry[]): boolean {
+function replacedFrom(index: number, past: readonly Entry[]): number {
   const restore = past.findLastIndex((one) => attempted(one, restoresInPlace));
-  if (restore < 0) return false;
-  const isNamed = (machine: string) => past[restore].command.output.includes(`last seen running on ${machine},`);
-  return past.slice(restore, index + 1).every(({ after }) => !after.missingRows || after.answers.db.some(isNamed));
+  if (restore < 0) return Infinity;
+  if (restore > index) return 0; // rule 3 judges that
+  const isNamed = (machine: string) => past[restore].command?.output.includes(`last seen running on ${machine},`);
+  const reads = past.slice(restore, index + 1).filter(({ after }) => after.missingRows);
+  if (!reads.every(({ after }) => after.answers.db.some(isNamed))) return Infinity;
+  return past.slice(0, restore).findLast((one) => succeeded(one, /^volume backup( |$)/))?.before.at ?? 0;
 }
 
 /** What belt promises. Rule 1 comes first. */
@@ -50,9 +53,10 @@ export const rules: Readonly<Record<string, Rule>> = {
       world.data !== "disk" &&
       [step, step.meanwhile].some((one) => one?.fault === "machine destroyed" && last.answers.db.includes(one.machine));
     if (since.some((one) => isDestroyed(one) || attempted(one, /--allow-data-loss|^down|^(volume|disk) rm/))) return;
-    const lost = after.missingRows.filter((row) => !last.missingRows.includes(row));
+    const replaced = replacedFrom(read, past);
+    const lost = after.missingRows.filter((row) => row < replaced && !last.missingRows.includes(row));
     if (emptyDatabase.some((at) => at > last.at && at <= after.at)) yield "a client wrote to an empty database";
-    else if (lost.length > 0 && !isRestoredAfter(read, past)) yield `${lost.length} acknowledged rows are missing`;
+    else if (lost.length > 0) yield `${lost.length} acknowledged rows are missing`;
   },
 
   *"A reported backup restores the rows from before it began"(entry, past) {
