@@ -355,6 +355,11 @@ export interface EngineNodes {
   list(signal: AbortSignal): Promise<readonly SwarmNode[]>;
   /** `undefined` if the swarm has no such node. */
   get(nodeId: NodeId, signal: AbortSignal): Promise<SwarmNode | undefined>;
+  /**
+   * The ids of the nodes that got a certificate for a join, but that no engine has become; `list` and `get` leave them out. Call it
+   * after `list`: if that met none, the manager is not asked again.
+   */
+  unclaimed(signal: AbortSignal): Promise<readonly NodeId[]>;
   /** @throws BeltError `engine.conflict` if the node was changed since it was read. */
   update(node: SwarmNode, change: NodeUpdate, signal: AbortSignal): Promise<void>;
   /** Also succeeds if the node is already removed. */

@@ -39,7 +39,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
     "test/long/mishaps.test.ts",
     "test/hostile/{neighbours,other-users}.test.ts",
   ],
-  membership: ["test/long/{identity,membership,promotion,real-swarm,rejoin}.test.ts"],
+  membership: ["test/long/{identity,membership,promotion,real-swarm,rejoin,slow-join}.test.ts"],
   operators: [
     "test/e2e/export.test.ts",
     "test/integration/access.test.ts",

@@ -34,7 +34,7 @@ const mostAsked = 32;
 /** A task that is worth a closer look. */
 export interface Suspect {
   readonly task: TaskDetails;
-  readonly kind: "address" | "platform" | "format" | "moved" | "stalled" | "untouched" | "held";
+  readonly kind: "address" | "platform" | "format" | "moved" | "stalled" | "untouched" | "held" | "unclaimed";
   /** For `held`: the task that it replaces, and for how long that has been stopping. */
   readonly old?: { readonly nodeId: string; readonly ms: number };
 }
@@ -54,6 +54,8 @@ export function suspectsAmong(tasks: readonly TaskDetails[], ageMs: (task: TaskD
     if (/exec format error|non-zero exit \((?:1|255)\)$/.test(error)) return { task, kind: "format" };
     if (task.isEnding || hasEnded(task) || state === "running") return [];
     if (error.includes("unsupported platform")) return { task, kind: "platform" };
+    if (state === "pending" && task.nodeId !== "" && error.includes("not available") && ageMs(task) >= stalledMs)
+      return { task, kind: "unclaimed" };
     const old = stopping.get(placeOf(task));
     const isNext = error === "" ? desiredState === "ready" : /port already|insufficient|max replicas/.test(error);
     if (old && isNext && old.ms >= stalledMs) return { task, kind: "held", old };
@@ -93,6 +95,7 @@ export async function obstaclesOf(
     addressShortages(manager, { services: (await services()) ?? [], nodes }, inner),
   );
   const examine = async ({ task, kind, old }: Suspect): Promise<Obstacle | undefined> => {
+    if (kind === "unclaimed") return nodes.some(({ id }) => id === task.nodeId) ? undefined : neverJoined(task);
     const node = nodes.find(({ id, status }) => id === (old ?? task).nodeId && status === "ready");
     const ask: Ask = async (question) =>
       node && (await askNode(context, { observed, nodeId: node.id }, question, signal));
@@ -183,6 +186,16 @@ function movedAway(service: string, { error }: TaskDetails): Obstacle | undefine
   if (!to) return undefined;
   const fix = belt("service pin", service, to).explained("To let the service follow its data: ");
   return { why: `its volume ${volume} was moved to ${to}`, fix };
+}
+
+/** Docker gives a global service a task on such a node too. */
+function neverJoined({ nodeId }: TaskDetails): Obstacle {
+  return {
+    why: `a task waits for the node ${nodeId}, which is left from an unfinished join`,
+    fix: belt("docker node rm", nodeId).explained(
+      "Removing that node fails an update that waits for it, so deploy again afterwards. Unless a machine is joining now: ",
+    ),
+  };
 }
 
 function notBegun({ state }: TaskDetails, node: SwarmNode): Obstacle {

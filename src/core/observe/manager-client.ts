@@ -26,7 +26,7 @@ export async function managerAmong(
   if (answer.kind === "none") throw noManager(answer.why, except);
   const managers = managersVia(context, { ...answer, except });
   await context.lock.meet(managers, signal, answer.swarm);
-  const { list, get, update, remove } = managers.nodes;
+  const { list, get, unclaimed, update, remove } = managers.nodes;
   const views = async (inner: AbortSignal) => {
     const own = nodesByMachine([...among.values()], await list(inner), new Map());
     return [...among.values()].map((machine) => ({ machine, node: own.get(machine.id) }));
@@ -34,6 +34,7 @@ export async function managerAmong(
   const nodes: Managers["nodes"] = {
     list,
     get,
+    unclaimed,
     update: async (node, change, inner) => {
       if (change.role === "worker") await guardElection(context, [{ node }], () => views(inner), inner);
       await update(node, change, inner);

@@ -16,6 +16,7 @@ import { BeltError, isBeltError } from "../../util/errors.ts";
 import { refusal } from "../../util/finding.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
+import { removeUnclaimed } from "./remove-unclaimed.ts";
 import { gossipErrors } from "./verify-gossip.ts";
 import { portError } from "./verify-ports.ts";
 
@@ -39,7 +40,8 @@ interface Verifying {
 
 /**
  * Verifies with a manager every node that was brought up, by its id, and reports and returns all nodes of the swarm. Nodes that are not
- * confirmed count as failed, and so do nodes whose former id a stuck service is still constrained to.
+ * confirmed count as failed, and so do nodes whose former id a stuck service is still constrained to. Nodes that no
+ * engine has become are removed.
  */
 export async function verify(
   context: LiveCluster,
@@ -78,8 +80,11 @@ export async function verify(
       });
     dead = deadVoters(context, nodes, names);
     const ours = nodes.filter(({ id }) => names.has(id));
-    pins = await stalePins(leader.managers, ours, signal);
-    return { effect: "unchanged", detail: compressNames(members.map(({ name }) => name)) };
+    // The engine of a machine that has failed may still be joining.
+    const removing = results.failures.length === 0 && removeUnclaimed(context, leader.managers, signal);
+    const [found, hasRemoved] = await Promise.all([stalePins(leader.managers, ours, signal), removing]);
+    pins = found;
+    return { effect: hasRemoved ? "changed" : "unchanged", detail: compressNames(members.map(({ name }) => name)) };
   };
   // Failures are in the results, so the command ends as partly done.
   await results.phase(leader.name, "verify", confirm).catch(() => signal.throwIfAborted());

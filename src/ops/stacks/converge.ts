@@ -507,7 +507,7 @@ async function explain(
       obstacle?.why ||
       explainTask(task, { service, nodes, container: facts }) ||
       (task.state === "complete" ? ended : task.isEnding ? shutDown : waits);
-    const slot = service.isGlobal || modeOf(live.spec) === "GlobalJob" ? node : task.slot;
+    const slot = service.isGlobal || modeOf(live.spec) === "GlobalJob" ? (node ?? task.nodeId) : task.slot;
     return {
       service: name,
       task: `${name}.${slot}`,

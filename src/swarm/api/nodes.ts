@@ -12,13 +12,18 @@ export type NameNode = (node: SwarmNode) => SwarmNode;
 /** The swarm's nodes, from a manager. */
 export function nodesOf(calls: EngineCalls, named: NameNode = (node) => node): EngineNodes {
   const at = (nodeId: NodeId) => `/nodes/${encodeURIComponent(nodeId)}`;
+  let hadAllCome = false;
+  // Several machines may ask at once, and the list grows with the machines.
+  const listAll = sharedRead(async (signal) => {
+    const nodes = await calls.list("/nodes", nodeSchema, signal);
+    calls.leader.see(nodes);
+    const unclaimed = nodes.flatMap((node) => (hasCome(node) ? [] : node.id));
+    hadAllCome = unclaimed.length === 0;
+    return { listed: nodes.filter(hasCome).map(named), unclaimed };
+  });
   return {
-    // Several machines may ask at once, and the list grows with the machines.
-    list: sharedRead(async (signal) => {
-      const nodes = await calls.list("/nodes", nodeSchema, signal);
-      calls.leader.see(nodes);
-      return nodes.filter(hasCome).map(named);
-    }),
+    list: async (signal) => (await listAll(signal)).listed,
+    unclaimed: async (signal) => (hadAllCome ? [] : (await listAll(signal)).unclaimed),
     get: (nodeId, signal) =>
       calls
         .get(at(nodeId), nodeSchema, signal)

@@ -240,6 +240,7 @@ describe("the calls that change a swarm", () => {
     const body = ["unknown", "down"].map((State) => ({ ...never, ID: `n-${State}`, Status: { State } }));
     daemon.handler = () => ({ body: [rawNode, ...body] });
     expect((await engine.nodes.list(signal)).map(({ id }) => id)).toEqual([rawNode.ID, "n-down"]);
+    expect(await engine.nodes.unclaimed(signal)).toEqual(["n-unknown"]);
   });
 
   it("take no list of nodes from a restarted leader that replays its log", async () => {
